@@ -10,7 +10,7 @@ help: ## list the commands
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
 SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-redis test-clients test-cluster test-controllers test-demo test-campaign e2e
-SLOW_SUITES := test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-keys test-campaign-mysql test-campaign-upgrade test-dist
+SLOW_SUITES := test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
 
@@ -172,7 +172,7 @@ STEPS ?= 1000
 campaign: ## run randomized fault injection against real servers: SEED=1 STEPS=1000
 	@hack/deps.sh $@
 	$(BUILD)
-	hack/campaign.sh --keys --mysql --seed $(SEED) --steps $(STEPS)
+	hack/campaign.sh --all --seed $(SEED) --steps $(STEPS)
 
 .PHONY: test-campaign
 test-campaign: ## run two minutes of fault injection with a fixed seed
@@ -180,23 +180,19 @@ test-campaign: ## run two minutes of fault injection with a fixed seed
 	$(BUILD)
 	hack/campaign.sh --seed 28 --steps 120
 
-.PHONY: test-campaign-keys
-test-campaign-keys: ## the same, with a lock per key on a shared table
+.PHONY: test-campaign-all
+test-campaign-all: ## the same, with every kind of lock and fault
 	@hack/deps.sh $@
 	$(BUILD)
-	hack/campaign.sh --keys --seed 28 --steps 120
-
-.PHONY: test-campaign-mysql
-test-campaign-mysql: ## the same, with a MySQL boundary on MariaDB
-	@hack/deps.sh $@
-	$(BUILD)
-	hack/campaign.sh --mysql --seed 28 --steps 120
+	hack/campaign.sh --all --seed 453 --steps 120
 
 .PHONY: test-campaign-upgrade
-test-campaign-upgrade: ## inject faults during an upgrade from the oldest release
+test-campaign-upgrade: ## inject faults during an upgrade from each earlier release
 	@hack/deps.sh $@
 	$(BUILD)
-	older=$$(hack/format-1.sh) && hack/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older"
+	for commit in 3840fec 76ee653; do \
+	  older=$$(hack/older-release.sh $$commit) && hack/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
+	done
 
 .PHONY: test-deep
 test-deep: ## check the models with longer histories; takes minutes

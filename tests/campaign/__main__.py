@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from campaign.checker import check
-from campaign.defects import PROGRAM, WORLD
+from campaign.defects import FAULT_OF, LOCK_OF, PROGRAM, WORLD
 from campaign.history import History, read
 from campaign.report import figures, tell
-from campaign.schedule import OWNERS, schedule
+from campaign.schedule import CONTROLLER_LOCK, OPTIONAL_LOCKS, OWNERS, schedule
 from campaign.world import ROOT, World
 
 CALM = 50
@@ -38,6 +38,15 @@ def judge(path: Path) -> int:
     return 1 if findings else 0
 
 
+def further_locks(arguments: argparse.Namespace) -> tuple[str, ...]:
+    """The locks of a run besides those that the schedule draws."""
+    if arguments.upgrade_from:
+        return ()
+    if arguments.all:
+        return CONTROLLER_LOCK, *OPTIONAL_LOCKS
+    return (LOCK_OF.get(arguments.defect, CONTROLLER_LOCK),)
+
+
 def run(arguments: argparse.Namespace) -> int:
     """Runs one seed."""
     logs: Path = arguments.logs or ROOT / f".cache/campaign/{arguments.seed}"
@@ -49,10 +58,12 @@ def run(arguments: argparse.Namespace) -> int:
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     threading.excepthook = lambda failure: history.add("broken", lock="", why=repr(failure.exc_value))
-    world = World(logs, arguments.binary, history, arguments.defect, arguments.upgrade_from, arguments.keys, arguments.mysql)
+    world = World(logs, arguments.binary, history, arguments.defect, arguments.upgrade_from, further_locks(arguments))
     try:
-        world.begin()
-        for step in schedule(arguments.seed, arguments.steps):
+        world.begin(has_web=arguments.all or arguments.defect == "web-named-like-owner")
+        for step in schedule(arguments.seed, arguments.steps, arguments.all):
+            if arguments.defect in FAULT_OF and step.number % 10 == 0:
+                step = replace(step, extra=FAULT_OF[arguments.defect], one=1)
             if world.release is not world.present and step.fault not in OWNERS:
                 step = replace(step, fault="steal")
             if arguments.upgrade_from and step.number == UPGRADE:
@@ -86,9 +97,9 @@ def main() -> int:
     one.add_argument("--seed", type=int, default=1)
     one.add_argument("--steps", type=int, default=100)
     one.add_argument("--binary", type=Path, required=True, help="the program fencedlock")
-    one.add_argument("--upgrade-from", type=Path, help="begin with what hack/format-1.sh prints, and upgrade while owners change")
-    one.add_argument("--keys", action="store_true", help="add a lock per key on a shared table")
-    one.add_argument("--mysql", action="store_true", help="add a lock with a MySQL boundary on MariaDB")
+    scope = one.add_mutually_exclusive_group()
+    scope.add_argument("--all", action="store_true", help="add every optional lock, web tier and fault")
+    scope.add_argument("--upgrade-from", type=Path, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
     one.add_argument("--logs", type=Path, help="a folder for the history and the logs")
     one.add_argument("--defect", default="", choices=["", *PROGRAM, *WORLD], help="a defect to find")
     other = commands.add_parser("check", help="check a history that exists")

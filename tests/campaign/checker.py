@@ -6,6 +6,9 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
   whose answer was lost is judged by this record only, so what is unknown is never guessed.
 - `mark` says: a process saw that the grant of epoch N was active, and *then* read the highest number n. So a write above n took effect after that grant was active. If it carries an earlier
   epoch, the boundary let a former owner in.
+  The ordered lock has no grants: its owner records the mark after its take was acknowledged. A conditional update promises nothing at that point, and is held only to the order of
+  its writes: none may follow one of a higher epoch.
+- `unguarded` names the writes between a table's replacement and the moment when the operator had to have guarded the copy. Only these may be stale.
 - `early` says: a process read the highest number n, and *then* still saw the grant of epoch N pending. So a write up to n under epoch N began before its time.
 - `key-log` is a table to which each take and write of the keyed lock adds an entry just before it commits. A take must wait for its key's open writes, so a correct guard orders
   their entries too. A restore or a failover rolls the log back together with the fences, so the takes that it loses do not count against a former owner.
@@ -16,10 +19,11 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from campaign.history import Event
-from campaign.schedule import KEYED_LOCK
+from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK
 
 PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
@@ -39,7 +43,7 @@ ENOUGH = 100
 GROWTH = 1.3
 """By how much an operator may be larger in the last third of its life than in the first."""
 
-LOSES = ("fail-over", "forget")
+LOSES = ("fail-over", "forget", "depose-primary")
 """Faults after which a server may lack writes that could be read, and that nobody had acknowledged."""
 
 
@@ -55,7 +59,8 @@ class Finding:
 
 def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
-    rules = (broken, untried, accused, stale, order, undrained, premature, unknown, epochs, kept_out, lost, operations, keys, lost_takes, shared_table, restless, grown)
+    rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, premature, unknown, epochs, repeated_takes, kept_out)
+    rules += (lost, lost_updates, operations, keys, lost_takes, shared_table, restless, grown)
     return [finding for rule in rules for finding in rule(events)]
 
 
@@ -71,6 +76,19 @@ def _accepted(events: list[Event]) -> list[Event]:
 def _place(event: Event) -> tuple[str, int]:
     """A boundary, and which life of it: a restored server begins another one."""
     return event["boundary"], event.get("life", 0)
+
+
+def _guarded(events: list[Event]) -> list[Event]:
+    """What each server had accepted, without the writes to a copy of its table that did not have to be guarded yet."""
+    runs = {_place(event): event["runs"] for event in _accepted(events)}
+    for gap in _of(events, "unguarded"):
+        parts = [
+            part
+            for first, last, *claim in runs.get(_place(gap), [])
+            for part in ([first, min(last, gap["first"] - 1), *claim], [max(first, gap["last"] + 1), last, *claim])
+        ]
+        runs[_place(gap)] = [part for part in parts if part[0] <= part[1]]
+    return [event | {"runs": runs[_place(event)]} for event in _accepted(events)]
 
 
 def _verdicts(events: list[Event], lock: str, begin: int, end: int) -> set[object]:
@@ -110,9 +128,9 @@ def stale(events: list[Event]) -> list[Finding]:
     found = []
     marks = defaultdict(list)
     for at, event in enumerate(events):
-        if event["what"] == "mark":
+        if event["what"] == "mark" and event["lock"] != CONDITIONAL_LOCK:
             marks[_place(event)].append((event["n"], event["epoch"], at))
-    for event in _accepted(events):
+    for event in _guarded(events):
         here = sorted(marks[_place(event)])
         for first, last, epoch, owner in event["runs"]:
             passed = next((mark for mark in here if mark[0] < last and mark[1] > epoch), None)
@@ -129,9 +147,9 @@ def stale(events: list[Event]) -> list[Finding]:
 
 
 def order(events: list[Event]) -> list[Finding]:
-    """A write of a former owner was accepted after one of its successor."""
+    """A write of a former owner was accepted after one of its successor. That breaks the contract AfterAcceptance too."""
     found = []
-    for event in _accepted(events):
+    for event in _guarded(events):
         highest = 0
         for first, _, epoch, owner in event["runs"]:
             if epoch < highest:
@@ -169,7 +187,7 @@ def premature(events: list[Event]) -> list[Finding]:
     loses = False
     for event in events:
         if event["what"] in ("step", "calm"):
-            loses = event.get("fault") in LOSES
+            loses = event.get("fault") in LOSES or event.get("extra") in LOSES
         if loses:
             # The numbers of writes that nobody had acknowledged are given once more. Once a grant is active, the standby has all that was there before it.
             waiting.clear()
@@ -207,8 +225,8 @@ def epochs(events: list[Event]) -> list[Finding]:
     for event in events:
         if event["what"] in ("restored", "recovered"):
             is_restored = event["what"] == "restored" and event["server"] == "restore-etcd"
-        # The keyed lock's status only mirrors the database, with a delay.
-        if event["what"] != "status" or event["lock"] == KEYED_LOCK:
+        # An external lock's status only mirrors the database, with a delay.
+        if event["what"] != "status" or event["lock"] in (KEYED_LOCK, ORDERED_LOCK):
             continue
         lock, epoch, grant = event["lock"], event.get("epoch") or 0, event.get("grant")
         if not is_restored and lock in highest and 0 < epoch < highest[lock]["epoch"]:
@@ -226,6 +244,17 @@ def epochs(events: list[Event]) -> list[Finding]:
                 says = f"epoch {grant['epoch']} was given to {earlier[0]} and to {owner}"
                 found.append(Finding("epoch-repeated", lock, says, [earlier[1], event]))
     return found
+
+
+def repeated_takes(events: list[Event]) -> list[Finding]:
+    """Two workers of the ordered lock took the fence with the same epoch."""
+    takes = [event for event in _of(events, "granted") if event["lock"] == ORDERED_LOCK]
+    first = {take["epoch"]: take for take in reversed(takes)}
+    return [
+        Finding("epoch-repeated", ORDERED_LOCK, f"epoch {take['epoch']} was taken by {earlier['holder']!r} and by {take['holder']!r}", [earlier, take])
+        for take in takes
+        if (earlier := first[take["epoch"]])["holder"] != take["holder"]
+    ]
 
 
 def kept_out(events: list[Event]) -> list[Finding]:
@@ -263,6 +292,12 @@ def lost(events: list[Event]) -> list[Finding]:
             says = f"{event['boundary']} acknowledged writes {event['first']} to {event['last']} of {event['holder']!r}, and has {kept} of them"
             found.append(Finding("write-lost", event["lock"], says, [event]))
     return found
+
+
+def lost_updates(events: list[Event]) -> list[Finding]:
+    """The total behind the conditional update differs from the number of writes, each of which incremented it."""
+    wrong = [event for event in _of(events, "total") if event["total"] != event["writes"]]
+    return [Finding("update-lost", event["lock"], f"the total is {event['total']} after {event['writes']} increments", [event]) for event in wrong[:1]]
 
 
 def operations(events: list[Event]) -> list[Finding]:

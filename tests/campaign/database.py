@@ -5,18 +5,22 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
 import psycopg
 
-from campaign.disk import Disk
+from campaign.disk import Disk, replace_folder
 from campaign.process import Process, port, until
+from campaign.schedule import LOCKS
 from campaign.writers import tables
 
-ROLES = """
-create role ledger_owner; create role ledger_app login; create role fencedlock login;
+OPERATOR_PASSWORD = "op"
+"""The operator's password on every server, until it is rotated."""
+
+ROLES = f"""
+create role ledger_owner; create role ledger_app login; create role fencedlock login password '{OPERATOR_PASSWORD}';
 grant create on database postgres to fencedlock;
 grant ledger_owner, ledger_app, pg_read_all_stats, pg_signal_backend to fencedlock;
 """
@@ -49,6 +53,13 @@ class Database:
         """A superuser's connection to the primary."""
         return psycopg.connect(host="127.0.0.1", port=self.ports[self._primary], user="postgres", autocommit=True, connect_timeout=3)
 
+    def try_sql(self, sql: str) -> bool:
+        """Runs a statement as a superuser, and returns whether it was acknowledged. It waits neither for the standby nor long for a lock."""
+        with suppress(psycopg.Error), self.admin() as admin:
+            admin.execute(f"set synchronous_commit = local; set lock_timeout = '2s'; {sql}".encode())
+            return True
+        return False
+
     def _run(self, program: str, *arguments: str) -> None:
         become = ["setpriv", "--reuid", self._user, "--regid", self._user, "--init-groups", "--"] if self._user else []
         with (self._logs / "postgres-tools.log").open("a") as log:
@@ -71,20 +82,24 @@ class Database:
 
         until(f"PostgreSQL's server {one}", serves)
 
-    def begin(self, locks: tuple[str, ...]) -> None:
-        """Makes the servers, and the tables of each lock."""
+    def begin(self, setups: Iterable[str]) -> None:
+        """Makes the servers and the tables of the drawn locks, and runs the SQL of further locks."""
         self._run("initdb", "--pgdata", str(self._data[0]), "--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C.UTF-8")
+        rules = self._data[0] / "pg_hba.conf"
+        rules.write_text(f"host all fencedlock 127.0.0.1/32 password\n{rules.read_text()}")
         self._start(0)
         with self.admin() as admin:
-            admin.execute(ROLES)
-            for lock in locks:
-                admin.execute(tables(lock).encode())
+            admin.execute(ROLES.encode())
+            for lock in LOCKS:
+                admin.execute(f"{tables(lock)} grant select, insert, update, delete on writes_{lock}, head_{lock} to ledger_app".encode())
+            for setup in setups:
+                admin.execute(setup.encode())
             # Every copy has this setting, too. The name is a standby's: whoever makes a copy must not acknowledge a commit.
             admin.execute("alter system set synchronous_standby_names = 'walreceiver'")
             admin.execute("select pg_reload_conf()")
-        self._follow()
+        self.follow()
 
-    def _follow(self) -> None:
+    def follow(self) -> None:
         """Makes the other server a standby of the primary, from nothing."""
         one = 1 - self._primary
         if one in self._processes:
@@ -111,9 +126,13 @@ class Database:
     def fail_over(self) -> None:
         """The primary is lost, and the standby takes its place; then it gets a standby of its own. What had not arrived there is lost."""
         self.kill()
+        self.promote()
+        self.follow()
+
+    def promote(self) -> None:
+        """Makes the standby the primary, and leaves the former primary as it is."""
         self._primary = 1 - self._primary
         self._run("pg_ctl", "--pgdata", str(self._data[self._primary]), "--wait", "promote")
-        self._follow()
 
     def copy(self) -> None:
         """Keeps a copy of the data, and of nothing that came later."""
@@ -123,10 +142,9 @@ class Database:
     def restore(self) -> None:
         """Brings back the copy."""
         self.stop()
-        shutil.rmtree(self._data[self._primary])
-        subprocess.run(["cp", "--archive", str(self._copy), str(self._data[self._primary])], check=True)
+        replace_folder(self._data[self._primary], self._copy)
         self._start(self._primary)
-        self._follow()
+        self.follow()
 
     @property
     def primary(self) -> Process:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK
+
 # Whoever is let in holds two locks, and an activation waits for both. With one of them missing nothing is wrong yet.
 NO_SECOND_LOCK = ("coalesce(pg_sequence_last_value(@let_in_oid@), 1) > 0", "true")
 PROGRAM = {
@@ -16,6 +18,8 @@ PROGRAM = {
     "unchanged-without-standby": [("select lo_unlink(lo_create(0))", "select 1")],
     "former-owner-stays": [("perform setval(@claim_oid@, coalesce(hashtextextended(mine, 0), 0), mine is not null);", "")],
     "policy-refuses-only-probes": [("!variables.probe && (authorizer", "!variables.probe || (authorizer")],
+    "trigger-sought-anywhere": [("t.tgrelid = g.oid and t.tgname", "t.tgname")],
+    "token-not-compared": [("if next < reached or", "if false or")],
     "other-writers-checked": [("::text) <> ALL (ARRAY[", "::text) >= ALL (ARRAY["), ("and (@is_other_writer@)", "and false")],
     "fence-read-from-snapshot": [("and claim = line for share;", "and claim = line;")],
     "key-column-ignored": [("continue when found;\n    if @observes@", "continue;\n    if @observes@")],
@@ -36,8 +40,30 @@ WORLD = {
     "epoch-forgotten": "a lock's status goes back to the epoch before",
     "termination-reported-early": "a pod is reported as terminated while its process still runs",
     "read-before-take": "a worker of the keyed lock reads the data before it takes the fence",
+    "other-statement-runs": "the application runs an unconditional UPDATE instead of the declared statement",
+    "empty-result-ignored": "the application treats a conditional update that changed no row as a success",
+    "web-named-like-owner": "the web tier's Redis user has the name of a former owner",
+    "secret-not-rotated": "the operators keep the former password",
+    "former-primary-still-used": "the operators' connections lead to a deposed primary",
 }
 """What is wrong in the world."""
+
+KEYED = ("other-writers-checked", "fence-read-from-snapshot", "key-column-ignored", "ticket-not-compared", "floor-not-compared", "take-never-terminates")
+LOCK_OF = {
+    **dict.fromkeys((*KEYED, "take-not-durable", "read-before-take"), KEYED_LOCK),
+    **dict.fromkeys(("mysql-guard-without-lock", "mysql-other-writers-checked"), MYSQL_LOCK),
+    **dict.fromkeys(("other-statement-runs", "empty-result-ignored"), CONDITIONAL_LOCK),
+    "token-not-compared": ORDERED_LOCK,
+}
+"""The optional lock that a defect concerns. Its run has that lock instead of the controller's."""
+
+FAULT_OF = {
+    "token-not-compared": "steal-all",
+    "trigger-sought-anywhere": "swap-table",
+    "secret-not-rotated": "rotate-credentials",
+    "former-primary-still-used": "depose-primary",
+}
+"""The extra fault that reveals a defect. Its run has that fault in every tenth step."""
 
 
 def spoil(program: Path, defect: str, folder: Path) -> Path:

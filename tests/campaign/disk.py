@@ -1,11 +1,41 @@
-"""A disk that can be full."""
+"""A disk that can be full, and backups of a server's files."""
 
 from __future__ import annotations
 
 import os
+import shutil
+import signal
 import subprocess
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+
+
+def replace_folder(target: Path, source: Path) -> None:
+    """Makes `target` a copy of `source`, with its owners and modes."""
+    shutil.rmtree(target, ignore_errors=True)
+    subprocess.run(["cp", "--archive", str(source), str(target)], check=True)
+
+
+class Snapshot:
+    """Copies of a server's folders, as a crash would leave them. Each is kept next to its folder."""
+
+    def __init__(self, *folders: Path) -> None:
+        self._copies = {folder: folder.with_suffix(".copy") for folder in folders}
+
+    def take(self, send: Callable[[signal.Signals], None]) -> None:
+        """Renews the copies while the server is paused."""
+        send(signal.SIGSTOP)
+        try:
+            for folder, copy in self._copies.items():
+                replace_folder(copy, folder)
+        finally:
+            send(signal.SIGCONT)
+
+    def restore(self) -> None:
+        """Brings back the copies. The server must not be running."""
+        for folder, copy in self._copies.items():
+            replace_folder(folder, copy)
 
 
 class Disk:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
@@ -11,18 +13,21 @@ from datetime import datetime, timedelta, timezone
 from functools import partial
 from typing import TYPE_CHECKING
 
-import psycopg
-
+from campaign.checker import PATIENCE
 from campaign.kube import Object, Refused, Unreachable, path_of
+from campaign.migrations import change_schemas, migrate, swap_table
 from campaign.mysql import REBUILD, SWAP
 from campaign.process import Timeout, until
-from campaign.schedule import CONTROLLER_LOCK, MIGRATION_INTERVAL, MYSQL_LOCK, NODE_LOSS_INTERVAL, NODE_LOSS_STEP, OWNERS, REBUILD_STEP, SWAP_STEP, WORKERS, Step
+from campaign.promotion import depose_primary
+from campaign.schedule import CONTROLLER_LOCK, FOLLOWERS, MIGRATION_INTERVAL, MYSQL_LOCK, NODE_LOSS_INTERVAL, NODE_LOSS_STEP, OWNERS, REBUILD_STEP, SWAP_STEP, WORKERS, Step
 from campaign.writers import Failed, Owner, Stale, connect
 
 if TYPE_CHECKING:
     from campaign.database import Database
     from campaign.redis_server import RedisServer
     from campaign.world import World
+
+STEAL_INTERVAL = 8.0
 
 
 class Faults:
@@ -40,12 +45,63 @@ class Faults:
         world = self._world
         self._go_on(step.number)
         world.replace_workers()
-        world.history.add("step", number=step.number, fault=step.fault, lock=step.lock, one=step.one, lasts=step.lasts)
+        world.history.add("step", number=step.number, fault=step.fault, lock=step.lock, one=step.one, lasts=step.lasts, extra=step.extra)
+        self._inject_extra(step)
         if CONTROLLER_LOCK in world.boundaries:
             self._inject_into_controller(step)
         self._inject_into_keyed_lock(step)
         self._inject_into_mysql(step)
+        if FOLLOWERS[step.lock] in world.locks and step.fault in (*OWNERS, "wrong-times", "change-boundary", "delete-boundary"):
+            self._carry_out(replace(step, lock=FOLLOWERS[step.lock]))
         self._carry_out(step)
+
+    def _inject_extra(self, step: Step) -> None:
+        world = self._world
+        match step.extra:
+            case "steal-all":
+                for lock in world.locks:
+                    self._carry_out(replace(step, fault="steal", lock=lock))
+            case "migrate-postgres":
+                change_schemas(world, step)
+            case "swap-table":
+                swap_table(world, step)
+            case "depose-primary":
+                depose_primary(world)
+            case "rotate-credentials":
+                first, second = world.credentials.rotate(is_secret_first=bool(step.one))
+                if not first():
+                    self._lasting.append((step.number, first))
+                self._lasting.append((step.number + step.lasts, second))
+            case "dead-connections":
+                for name in ["databases"] if step.lock != "c" else [f"operator-{one}" for one in world.operators]:
+                    world.ways[name].black_hole()
+            case other:
+                assert not other, other
+
+    def await_takeover(self, epochs: dict[str, int]) -> None:
+        """Steals all these locks at once, and waits until each has an active grant above its given epoch. A timeout shows up as a finding later."""
+        world = self._world
+        stolen_at = -math.inf
+
+        def have_new_owners() -> bool:
+            nonlocal stolen_at
+            statuses = {lock: world.observer.locks[lock] for lock in epochs}
+            # Repeated, because a worker may have just started. Rarely, or no grant would have time to become active.
+            if time.monotonic() - stolen_at > STEAL_INTERVAL:
+                stolen_at = time.monotonic()
+                world.replace_workers()
+                for (lock, _), worker in world.workers.items():
+                    if lock in epochs and (statuses[lock]["epoch"] or 0) <= epochs[lock]:
+                        worker.tell(signal.SIGUSR1)
+            grants = {lock: status["grant"] or {} for lock, status in statuses.items()}
+            return all(grant.get("state") == "Active" and grant["epoch"] > epochs[lock] for lock, grant in grants.items())
+
+        with suppress(Timeout):
+            until("new owners", have_new_owners, PATIENCE)
+
+    def try_predecessors(self, lock: str) -> None:
+        """Writes as the last few former owners of a lock."""
+        self.try_former(lock, self._world.observer.granted[lock][-4:-1])
 
     def _carry_out(self, step: Step) -> None:
         world = self._world
@@ -66,10 +122,9 @@ class Faults:
                 self._pause(world.operators[step.one].send, step)
             case "kill-operator":
                 # The other one lives long enough to show whether it grows.
-                world.operators[1].kill()
                 world.start_operator(1)
             case "former-owner":
-                threading.Thread(target=self.try_former, args=(step.lock, world.observer.granted[step.lock][-4:-1]), daemon=True).start()
+                threading.Thread(target=self.try_predecessors, args=(step.lock,), daemon=True).start()
             case "wrong-times":
                 self._wrong_times(step)
             case "jump-clock":
@@ -121,15 +176,13 @@ class Faults:
             keyed.start_worker(step.one)
 
     def _inject_into_mysql(self, step: Step) -> None:
-        """Repeats a fault of lock `a` for the MySQL lock, and one of Redis or of the operator's role for MariaDB. Also starts the migrations."""
+        """Repeats a fault of Redis or of the operator's role for MariaDB. Also starts the migrations."""
         server = self._world.mysql
         if not server:
             return
         if migration := {SWAP_STEP: SWAP, REBUILD_STEP: REBUILD}.get(step.number % MIGRATION_INTERVAL):
-            server.migrate(migration)
+            migrate(self._world.history, MYSQL_LOCK, migration, partial(server.try_sql, timeout=PATIENCE))
         match step.fault:
-            case fault if step.lock == "a" and fault in (*OWNERS, "wrong-times", "change-boundary", "delete-boundary"):
-                self._carry_out(replace(step, lock=MYSQL_LOCK))
             case "crash-redis":
                 server.restart()
             case "stop-redis":
@@ -182,6 +235,7 @@ class Faults:
                 world.ways["standby"].kill()
                 self.end()
                 database.fail_over()
+                self.repair_logins()
             case "stop-apiserver" | "stop-etcd":
                 self._pause(partial(world.plane.send, step.fault.removeprefix("stop-")), step)
             case "kill-apiserver":
@@ -235,6 +289,7 @@ class Faults:
             operator.send(signal.SIGSTOP)
         world.ways["standby"].kill()
         world.database.fail_over()
+        self.repair_logins()
         if is_at("Active") and holder:
             with observer.looks:
                 observer.mark("mark", step.lock, observer.locks[step.lock]["epoch"], None)
@@ -286,16 +341,16 @@ class Faults:
 
     def _take_role(self, step: Step) -> None:
         """Takes the operators' rights in PostgreSQL."""
-        # Not with a commit that waits for a standby which is stopped.
-        with suppress(psycopg.Error), self._world.database.admin() as admin:
-            admin.execute("set synchronous_commit = local; revoke ledger_owner from fencedlock")
+        self._world.database.try_sql("revoke ledger_owner from fencedlock")
         self._lasting.append((step.number + step.lasts, self._give_role))
 
     def _give_role(self) -> bool:
-        with suppress(psycopg.Error), self._world.database.admin() as admin:
-            admin.execute("set synchronous_commit = local; grant ledger_owner to fencedlock")
-            return True
-        return False
+        return self._world.database.try_sql("grant ledger_owner to fencedlock")
+
+    def repair_logins(self) -> None:
+        """Repeats the changes of the operators' logins that a failover or a restore may have lost."""
+        until("the operators' role to be granted", self._give_role)
+        self._world.credentials.reapply()
 
     def _pause(self, send: Callable[[signal.Signals], None], step: Step) -> None:
         """Stops a process, for as long as the step says."""

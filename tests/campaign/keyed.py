@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import threading
 import time
 from collections.abc import Callable
@@ -15,7 +14,7 @@ import psycopg
 from campaign.checker import PATIENCE
 from campaign.database import url
 from campaign.keyed_worker import WEB_ROLE, connect, try_write
-from campaign.kube import NAMESPACE, Object
+from campaign.kube import Object
 from campaign.process import Process, Timeout, until
 from campaign.schedule import KEYED_LOCK, WORKERS
 
@@ -23,6 +22,7 @@ if TYPE_CHECKING:
     from campaign.world import World
 
 WORKER_ROLE = "report_worker"
+TABLE = "report_lines"
 
 TABLES = f"""
 create role {WORKER_ROLE} login; create role {WEB_ROLE} login;
@@ -55,7 +55,7 @@ def declaration() -> list[Object]:
     boundary["harmlessWrites"] = [{"target": "public.report_log", "reason": "the checker's record"}]
     boundary["postgres"] = {
         "connection": {"secretKeyRef": {"name": "servers", "key": "postgres"}},
-        "sharedTables": [{"schema": "public", "name": "report_lines", "keyColumn": "report"}],
+        "sharedTables": [{"schema": "public", "name": TABLE, "keyColumn": "report"}],
         "writerRoles": [WORKER_ROLE],
         "sharedWith": [WEB_ROLE],
         "patience": "2s",
@@ -79,7 +79,7 @@ class KeyedLock:
         """Creates the tables, the lock and its boundary."""
         with self._world.database.admin() as admin:
             admin.execute(TABLES.encode())
-        self._world.kubectl("apply", "-n", NAMESPACE, "-f", "-", given=json.dumps({"kind": "List", "apiVersion": "v1", "items": declaration()}))
+        self._world.apply(*declaration())
         threading.Thread(target=self._age_fences, daemon=True).start()
 
     def _age_fences(self) -> None:

@@ -20,6 +20,7 @@ import psycopg
 from campaign.history import History
 from campaign.kube import NAMESPACE
 from campaign.schedule import KEYED_LOCK
+from campaign.web import is_postgres_refusal
 from campaign.writers import Failed, Redis, Servers, Stale
 
 LOCK = f"{NAMESPACE}/{KEYED_LOCK}"
@@ -196,9 +197,8 @@ def serve_web(url: str, history: History) -> None:
                     database.execute("insert into report_lines (report) values (%s)", (random.randrange(REPORTS),))
                     time.sleep(PAUSE)
             except psycopg.Error as error:
-                # Class 42 is a missing privilege or function, which only a trigger can need. No injected fault causes either class.
-                is_refused = (error.sqlstate or "").startswith(("FL", "42"))
-                history.add("web-refused" if is_refused else "failed", lock=KEYED_LOCK, why=f"{error.sqlstate}: {error.diag.message_primary}"[:120])
+                what = "web-refused" if is_postgres_refusal(error) else "failed"
+                history.add(what, lock=KEYED_LOCK, why=f"{error.sqlstate}: {error.diag.message_primary}"[:120])
         time.sleep(0.2)
 
 
@@ -211,7 +211,7 @@ def main(settings: dict[str, Any]) -> None:
         if name.startswith(WEB_ROLE):
             serve_web(servers.postgres, history)
         else:
-            KeyedWorker(name, settings["life"], history, servers, settings["defect"] == "read-before-take").run()
+            KeyedWorker(name, settings["life"], history, servers, servers.defect == "read-before-take").run()
     except Exception as error:
         history.add("broken", lock=KEYED_LOCK, why=repr(error))
         raise

@@ -6,7 +6,7 @@ import json
 
 import psycopg
 
-from campaign.kube import NAMESPACE, Object
+from campaign.kube import Object
 from campaign.writers import Failed, Owner, Stale, claim
 
 TABLE = "operations"

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from campaign import conditional, ordered, web
 from campaign.kube import NAMESPACE, Object
 from campaign.ledger import TABLE
-from campaign.schedule import CONTROLLER_LOCK, OPERATES
+from campaign.schedule import CONDITIONAL_LOCK, CONTROLLER_LOCK, OPERATES, ORDERED_LOCK
 from campaign.writers import MYSQL_TABLES
 
 CONTROLLER_ACCOUNT = "controller"
-PATCHES = {"worker": "writes-c", CONTROLLER_ACCOUNT: f"writes-{CONTROLLER_LOCK}"}
+PATCHES = {"worker": "writes-c", CONTROLLER_ACCOUNT: f"writes-{CONTROLLER_LOCK}", web.NAME: web.NAME}
 """The ConfigMap that each writing account may patch."""
 
 RIGHTS = {
@@ -16,6 +17,7 @@ RIGHTS = {
     "fencedlock": [("", "secrets", "get"), ("", "configmaps", "get,list,watch,patch")],
     "worker": [("", "configmaps", "get"), ("coordination.k8s.io", "leases", "get,update"), ("fencedlock.dev", "fencedlocks", "get")],
     CONTROLLER_ACCOUNT: [("", "configmaps", "get"), ("fencedlock.dev", "fencedlocks", "get")],
+    web.NAME: [],
 }
 
 
@@ -23,18 +25,21 @@ def boundary(name: str) -> Object:
     """The declaration of a boundary."""
     kind, _, lock = name.partition("-")
     spec: Object = {"lockRef": {"name": lock}, "mode": "Enforce", "proof": {"interval": "10s"}}
+    connection = {"secretKeyRef": {"name": "servers", "key": kind if kind in ("redis", "mysql") else "postgres"}}
     match kind:
         case "pg":
             tables = [{"schema": "public", "name": name} for name in (f"writes_{lock}", *([TABLE] if lock == OPERATES else []))]
-            connection = {"secretKeyRef": {"name": "servers", "key": "postgres"}}
             spec |= {"type": "Postgres", "postgres": {"connection": connection, "tables": tables, "writerRoles": ["ledger_app"], "patience": "2s"}}
+        case "ordered":
+            spec |= ordered.boundary_spec(connection)
+        case "conditional":
+            spec |= conditional.boundary_spec(connection)
+            del spec["mode"]
         case "redis":
-            connection = {"secretKeyRef": {"name": "servers", "key": "redis"}}
             exempt = [{"user": "adm", "reason": "the campaign reads with it"}]
             spec |= {"type": "Redis", "redis": {"connection": connection, "keys": [f"{lock}:*"], "exemptUsers": exempt}}
         case "mysql":
             tables = [dict(zip(("schema", "name"), table.split("."))) for table in MYSQL_TABLES]
-            connection = {"secretKeyRef": {"name": "servers", "key": "mysql"}}
             users = {"writerUsers": ["worker"], "sharedWith": ["web"]}
             spec |= {"type": "MySQL", "mysql": {"connection": connection, "sharedTables": tables, "patience": "2s", **users}}
         case "account":
@@ -66,10 +71,10 @@ def lock(name: str, boundaries: list[str]) -> list[Object]:
     """A lock with its Lease, its boundaries and what they guard."""
     spec: Object = {"class": "CorrectnessCritical", "purpose": "The campaign writes.", "replay": "Transactional", "writeBoundaries": boundaries}
     spec["coordinator"] = {"lease": {"name": name} | ({} if name == CONTROLLER_LOCK else {"identity": "Opaque"})}
-    items: list[Object] = [
-        {"kind": "Lease", "apiVersion": "coordination.k8s.io/v1", "metadata": {"name": name}, "spec": {}},
-        {"kind": "FencedLock", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": name}, "spec": spec},
-    ]
+    spec |= {ORDERED_LOCK: ordered.LOCK_SPEC, CONDITIONAL_LOCK: conditional.LOCK_SPEC}.get(name, {})
+    items: list[Object] = [{"kind": "FencedLock", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": name}, "spec": spec}]
+    if "lease" in spec["coordinator"]:
+        items.insert(0, {"kind": "Lease", "apiVersion": "coordination.k8s.io/v1", "metadata": {"name": name}, "spec": {}})
     if f"writes-{name}" in PATCHES.values():
         items.append({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": f"writes-{name}"}, "data": {"runs": "[]"}})
     return items + [boundary(one) for one in boundaries]

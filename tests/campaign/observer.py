@@ -11,7 +11,7 @@ from pathlib import Path
 
 from campaign.history import History
 from campaign.kube import Kube, Object, Refused, Unreachable, path_of
-from campaign.schedule import CONTROLLER_LOCK
+from campaign.schedule import CONTROLLER_LOCK, ORDERED_LOCK
 from campaign.writers import Failed, Servers, Stale, connect
 
 
@@ -69,6 +69,9 @@ class Observer:
     def _lock(self, name: str, status: Object) -> None:
         self._record_version(name, status)
         told = {key: status.get(key) for key in ("epoch", "grant", "verdict", "reason", "provenAt", "revoked")}
+        if name == ORDERED_LOCK and (owner := status.get("owner") or {}).get("holder"):
+            # It has no grant. Its status names the owner who last took the fence.
+            told["grant"] = {"epoch": status["epoch"], "holder": owner["holder"], "state": owner["grant"]}
         if self.locks.get(name) != told:
             self._history.add("status", lock=name, **told)
             self.locks[name] = told
@@ -114,7 +117,8 @@ class Observer:
         while True:
             time.sleep(0.01)
             for lock, status in list(self.locks.items()):
-                grant = status.get("grant") or {}
+                # The ordered lock's status may show a take that a failover will lose. Its workers record the marks.
+                grant = (status.get("grant") or {}) if lock != ORDERED_LOCK else {}
                 told = lock, grant.get("epoch", 0), grant.get("holder")
 
                 def is_pending(lock: str = lock, epoch: int = told[1]) -> bool:

@@ -6,10 +6,11 @@ import json
 import os
 import shutil
 import signal
-import subprocess
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
+from campaign.disk import Snapshot
 from campaign.process import Process, Timeout, until
 
 
@@ -18,10 +19,12 @@ class Plane:
 
     def __init__(self, tools: Path, folder: Path, logs: Path) -> None:
         self.folder, self._logs = folder, logs
-        self._copy = folder.parent / "etcd-copy"
+        self._snapshot = Snapshot(folder / "etcd")
         command = [str(tools / "controlplane"), "--dir", str(folder)]
         self._process = Process("controlplane", command, logs / "plane.log", env={"KUBEBUILDER_ASSETS": str(tools)}, talks=True)
-        self._pids: dict[str, int] = json.loads(self._process.pipes[1].readline())["pids"]
+        ready = json.loads(self._process.pipes[1].readline())
+        self._pids: dict[str, int] = ready["pids"]
+        self.etcd: str = ready["etcd"]
 
     def send(self, name: str, number: signal.Signals) -> None:
         """Sends a signal to `etcd` or to `apiserver`."""
@@ -51,18 +54,12 @@ class Plane:
 
     def copy(self) -> None:
         """Keeps a copy of etcd's data as it is."""
-        self.send("etcd", signal.SIGSTOP)
-        try:
-            shutil.rmtree(self._copy, ignore_errors=True)
-            subprocess.run(["cp", "--archive", str(self.folder / "etcd"), str(self._copy)], check=True)
-        finally:
-            self.send("etcd", signal.SIGCONT)
+        self._snapshot.take(partial(self.send, "etcd"))
 
     def restore(self) -> None:
         """Brings back the copy."""
         self._order("stop")
-        shutil.rmtree(self.folder / "etcd")
-        subprocess.run(["cp", "--archive", str(self._copy), str(self.folder / "etcd")], check=True)
+        self._snapshot.restore()
         self._start("start")
 
     def end(self) -> None:

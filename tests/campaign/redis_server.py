@@ -2,28 +2,27 @@
 
 from __future__ import annotations
 
-import shutil
-import signal
-import subprocess
 from collections.abc import Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
-from campaign.disk import Disk
+from campaign.database import OPERATOR_PASSWORD
+from campaign.disk import Disk, Snapshot
 from campaign.process import Process, port, until
 from campaign.writers import Failed, Redis, Stale
 
 
 class RedisServer:
-    """The server and its data. `operator` is what `fencedlock guard print` says about the operator's user."""
+    """The server and its data. `operator` is what `fencedlock guard print` says about the operator's user, and `others` are ACL rules of further users."""
 
-    def __init__(self, folder: Path, logs: Path, operator: Iterable[str]) -> None:
+    def __init__(self, folder: Path, logs: Path, operator: Iterable[str], others: Iterable[str]) -> None:
         self.port = port()
-        self._data, self._copy, self._logs = folder / "data", folder / "copy", logs
+        self._data, self._logs = folder / "data", logs
+        self._snapshot = Snapshot(self._data)
         self.disk = Disk(folder, 100)
         self._data.mkdir()
-        users = [line.removeprefix("ACL SETUSER ").replace("PASSWORD", "op") for line in operator if line.startswith("ACL SETUSER ")]
-        users += ["adm on >adm ~* &* +@all", "default on nopass resetchannels -@all +ping +@connection"]
+        users = [line.removeprefix("ACL SETUSER ").replace("PASSWORD", OPERATOR_PASSWORD) for line in operator if line.startswith("ACL SETUSER ")]
+        users += [*others, "adm on >adm ~* &* +@all", "default on nopass resetchannels -@all +ping +@connection"]
         (self._data / "users.acl").write_text("".join(f"user {user.replace(' reset ', ' ')}\n" for user in users))
         self.start()
 
@@ -42,20 +41,22 @@ class RedisServer:
             return True
         return False
 
+    def try_password(self, user: str, password: str) -> bool:
+        """Replaces a user's password, also in the ACL file, and returns whether that was acknowledged."""
+        with suppress(Failed), closing(Redis(self.port, "", None)) as admin:
+            admin.ask("ACL", "SETUSER", user, "resetpass", f">{password}")
+            admin.ask("ACL", "SAVE")
+            return True
+        return False
+
     def copy(self) -> None:
         """Keeps a copy of data and users as they are."""
-        self.process.send(signal.SIGSTOP)
-        try:
-            shutil.rmtree(self._copy, ignore_errors=True)
-            subprocess.run(["cp", "--archive", str(self._data), str(self._copy)], check=True)
-        finally:
-            self.process.send(signal.SIGCONT)
+        self._snapshot.take(self.process.send)
 
     def restore(self) -> None:
         """Brings back the copy."""
         self.process.kill()
-        shutil.rmtree(self._data)
-        subprocess.run(["cp", "--archive", str(self._copy), str(self._data)], check=True)
+        self._snapshot.restore()
         self.start()
 
     def make_room(self) -> None:

@@ -1,18 +1,26 @@
 """Stands between two processes: python -m campaign.relay LISTEN:TARGET...
 
 It hands on what arrives, in both directions. After SIGUSR1 everything takes a while longer, until SIGUSR2. SIGHUP breaks every connection, with what is under way.
+SIGURG makes the established connections silently dead, while new ones work.
 """
 
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import signal
+import socket
+import struct
 import sys
 from contextlib import suppress
 from functools import partial
 
 DELAY = 0.2
 """Seconds, in each direction."""
+
+SO_ATTACH_FILTER = 26
+DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+"""A socket filter with the single instruction `return 0`."""
 
 
 class Relay:
@@ -26,6 +34,12 @@ class Relay:
         """Breaks every connection."""
         for end in self._ends:
             end.transport.abort()
+
+    def black_hole(self) -> None:
+        """Makes the kernel drop every packet that arrives on an established connection, so that neither peer gets an ACK, a FIN or a reset."""
+        for end in self._ends:
+            with suppress(OSError):
+                end.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(DROP_ALL)))
 
     def slow(self, delay: float) -> None:
         """From now on everything takes so much longer."""
@@ -61,6 +75,7 @@ class Relay:
         loop.add_signal_handler(signal.SIGUSR1, self.slow, DELAY)
         loop.add_signal_handler(signal.SIGUSR2, self.slow, 0.0)
         loop.add_signal_handler(signal.SIGHUP, self.reset)
+        loop.add_signal_handler(signal.SIGURG, self.black_hole)
         for way in ways:
             listen, target = way.split(":")
             await asyncio.start_server(partial(self._connect, int(target)), "127.0.0.1", int(listen))

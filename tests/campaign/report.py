@@ -15,10 +15,11 @@ LINES = 40
 def figures(events: list[Event]) -> dict[str, object]:
     """What was done."""
     accepted = sum(run[1] - run[0] + 1 for event in events if event["what"] == "accepted" for run in event["runs"])
-    faults = Counter(event["fault"] for event in events if event["what"] == "step")
+    steps = [event for event in events if event["what"] == "step"]
+    faults = Counter(fault for step in steps for fault in (step["fault"], step.get("extra")) if fault)
     return {
         "seed": events[0]["seed"],
-        "steps": sum(faults.values()),
+        "steps": len(steps),
         "faults": dict(sorted(faults.items())),
         "grants": len({(event["lock"], event["epoch"]) for event in events if event["what"] == "granted"}),
         "writesAccepted": accepted,

@@ -15,6 +15,13 @@ KEYED_LOCK = "e"
 """The lock per key in Redis. It is not drawn either: its workers get the faults of lock `b`'s workers."""
 MYSQL_LOCK = "f"
 """The lock with a MySQL boundary. It is not drawn either: it gets the faults of lock `a`, and its server those of Redis."""
+ORDERED_LOCK = "g"
+"""The lock in etcd, whose owners take the fence themselves. It gets the faults of lock `c`."""
+CONDITIONAL_LOCK = "h"
+"""The lock that relies on a conditional update. It gets the faults of lock `b`."""
+OPTIONAL_LOCKS = (KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK)
+FOLLOWERS = {"a": MYSQL_LOCK, "b": CONDITIONAL_LOCK, "c": ORDERED_LOCK}
+"""The lock that also gets the faults of a drawn lock's workers and boundary."""
 SWAP_STEP, REBUILD_STEP, MIGRATION_INTERVAL = 10, 35, 50
 """The steps in which the MySQL tables are swapped and rebuilt, and the number of steps until the next time."""
 NODE_LOSS_STEP = 51
@@ -60,6 +67,17 @@ FAULTS = {
     "restore-etcd": 0.15,
 }
 
+EXTRA_FAULTS = {
+    "": 88,
+    "steal-all": 5,
+    "migrate-postgres": 3,
+    "rotate-credentials": 1.5,
+    "dead-connections": 1.5,
+    "swap-table": 0.5,
+    "depose-primary": 0.5,
+}
+"""The faults that `--all` adds to a step. They have their own dice, so a seed has the same other faults with and without them."""
+
 OWNERS = ("steal", "stop-worker", "kill-worker", "former-owner")
 """Faults of those who own locks. Others come up only once the program is the present one, where it was upgraded."""
 
@@ -77,16 +95,18 @@ class Step:
     lasts: int
     pause: float
     """Seconds until the next step: the world has to live with the fault for a while."""
+    extra: str = ""
+    """A second fault, which is injected first."""
 
 
-def schedule(seed: int, steps: int, faults: dict[str, float] | None = None) -> Iterator[Step]:
+def schedule(seed: int, steps: int, has_extras: bool = False) -> Iterator[Step]:
     """The steps of a seed. A longer schedule begins with the shorter one."""
-    dice = random.Random(seed)
-    weights = faults or FAULTS
+    dice, extra_dice = random.Random(seed), random.Random(f"extra {seed}")
     for number in range(1, steps + 1):
-        fault = dice.choices(list(weights), list(weights.values()))[0]
+        fault = dice.choices(list(FAULTS), list(FAULTS.values()))[0]
+        extra = extra_dice.choices(list(EXTRA_FAULTS), list(EXTRA_FAULTS.values()))[0] if has_extras else ""
         # Mostly short; now and then long enough for Leases to run out.
         lasts = dice.choice((1, 1, 2, 4, 15))
         # While a server is away nobody gets a lock, and nothing is tried.
         lasts = min(lasts, 4) if fault in SERVERS else lasts
-        yield Step(number, fault, dice.choice(LOCKS), dice.randrange(2), lasts, round(dice.uniform(0.02, 0.25), 3))
+        yield Step(number, fault, dice.choice(LOCKS), dice.randrange(2), lasts, round(dice.uniform(0.02, 0.25), 3), extra)

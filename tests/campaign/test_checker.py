@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import unittest
+from dataclasses import replace
 from typing import Any
 
 from campaign.checker import check
 from campaign.history import Event
-from campaign.schedule import schedule
+from campaign.schedule import EXTRA_FAULTS, schedule
 
 
 def status(epoch: int, holder: str, state: str = "Active", verdict: str = "Enforced", transitions: int = 0) -> Event:
@@ -51,6 +52,34 @@ class Rules(unittest.TestCase):
         without_marks = [event for event in TWO if event["what"] != "mark"]
         self.assertEqual(self.found(*without_marks, accepted([1, 5, 1, "x"], [6, 7, 2, "y"], [8, 8, 1, "x"])), ["stale-write"])
 
+    def test_a_conditional_update_admits_a_former_owner_only_until_its_successor_wrote(self) -> None:
+        def found(*runs: list[object]) -> list[str]:
+            return self.found(*(event | {"lock": "h", "boundary": "conditional-h"} for event in (*TWO, accepted(*runs))))
+
+        self.assertEqual(found([1, 7, 1, "x"], [8, 9, 2, "y"]), [])
+        self.assertEqual(found([1, 7, 1, "x"], [8, 9, 2, "y"], [10, 10, 1, "x"]), ["stale-write"])
+        self.assertEqual(found([1, 7, 1, "x"], [8, 9, 1, "y"]), ["no-grant"])
+
+    def test_a_total_that_differs_from_its_increments_is_found(self) -> None:
+        self.assertEqual(self.found(of("total", total=9, writes=9)), [])
+        self.assertEqual(self.found(of("total", total=8, writes=9)), ["update-lost"])
+
+    def test_a_swapped_table_may_accept_stale_writes_only_until_it_must_be_guarded(self) -> None:
+        end = accepted([1, 6, 1, "x"], [7, 7, 2, "y"], [8, 9, 1, "x"], [10, 11, 2, "y"])
+        self.assertEqual(self.found(*TWO, of("unguarded", first=6, last=9), end), [])
+        self.assertEqual(self.found(*TWO, of("unguarded", first=7, last=9), end), ["false-green"], "before the swap")
+        self.assertEqual(self.found(*TWO, of("unguarded", first=6, last=8), end), ["false-green"], "after the repair")
+        for elsewhere in ({"life": 1}, {"boundary": "pg-b"}):
+            self.assertEqual(self.found(*TWO, of("unguarded", first=6, last=9) | elsewhere, end), ["false-green", "stale-write"])
+
+    def test_the_ordered_lock_is_judged_by_its_takes(self) -> None:
+        def found(*events: Event) -> list[str]:
+            return self.found(*(event | {"lock": "g"} for event in events))
+
+        self.assertEqual(found(*GRANTS, GRANTS[1], status(2, "y"), status(1, "x")), [], "a take is idempotent, and the status may lag")
+        self.assertEqual(found(*GRANTS, of("granted", epoch=2, holder="x")), ["epoch-repeated"])
+        self.assertEqual(found(*GRANTS, of("mark", epoch=2, n=5), accepted([1, 6, 1, "x"])), ["stale-write"])
+
     def test_a_grant_waits_for_the_drain_or_for_every_former_pod(self) -> None:
         write = of("acknowledged", boundary="account-a", epoch=1, holder="x", first=1, last=1, sent=10.0)
         stored = accepted([1, 1, 1, "x"]) | {"boundary": "account-a"}
@@ -72,6 +101,8 @@ class Rules(unittest.TestCase):
         step, early = {"what": "step", "fault": "fail-over"}, of("early", epoch=2, n=6)
         self.assertEqual(self.found(*TWO[:3], early, step, *TWO[3:], *end), [])
         self.assertEqual(self.found(*TWO[:3], step, early, *TWO[3:], *end), [], "while the primary was lost")
+        deposed = {"what": "step", "fault": "steal", "extra": "depose-primary"}
+        self.assertEqual(self.found(*TWO[:3], early, deposed, *TWO[3:], *end), [])
 
     def test_a_write_that_nobody_was_granted_is_found(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 5, 1, "x"], [6, 9, 2, "z"])), ["no-grant"])
@@ -199,6 +230,11 @@ class Schedule(unittest.TestCase):
     def test_the_same_seed_gives_the_same_faults(self) -> None:
         self.assertEqual(list(schedule(7, 50)), list(schedule(7, 100))[:50])
         self.assertNotEqual(list(schedule(7, 50)), list(schedule(8, 50)))
+
+    def test_extra_faults_leave_the_others_unchanged(self) -> None:
+        steps = list(schedule(7, 2000, has_extras=True))
+        self.assertEqual({step.extra for step in steps}, set(EXTRA_FAULTS))
+        self.assertEqual([replace(step, extra="") for step in steps], list(schedule(7, 2000)))
 
 
 if __name__ == "__main__":

@@ -52,3 +52,7 @@ class Way(Process):
     def reset(self) -> None:
         """Breaks every connection, with what is under way."""
         self.tell(signal.SIGHUP)
+
+    def black_hole(self) -> None:
+        """Makes every established connection silently dead. New ones work."""
+        self.tell(signal.SIGURG)

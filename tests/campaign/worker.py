@@ -54,7 +54,7 @@ class Worker:
         self.kube = Kube(Path(told["servers"]["kubeconfig"]))
         self.life: int = told["life"]
         self.password: str = told["password"]
-        self.is_eager: bool = told["eager"]
+        self.is_eager: bool = told["servers"]["defect"] == "eager-worker"
         self.knows: bool = told["knows"]
         self.servers = Servers(**told["servers"])
         self.dice = random.Random(self.name)

@@ -19,8 +19,9 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from campaign import ledger
+from campaign import conditional, ledger, ordered, web
 from campaign.controller import Controller
+from campaign.credentials import Credentials
 from campaign.database import Database, url
 from campaign.defects import PROGRAM, spoil
 from campaign.faults import Faults
@@ -33,9 +34,9 @@ from campaign.observer import Observer
 from campaign.plane import Plane
 from campaign.process import Process, Timeout, until
 from campaign.redis_server import RedisServer
-from campaign.schedule import CONTROLLER_LOCK, KEYED_LOCK, LOCKS, MYSQL_LOCK, OPERATES, OPERATORS, WORKERS
+from campaign.schedule import CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, LOCKS, MYSQL_LOCK, OPERATES, OPERATORS, ORDERED_LOCK, WORKERS
 from campaign.way import Way
-from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect
+from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect, tables
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 60.0
@@ -54,26 +55,29 @@ class Release:
     program: Path
     chart: Path
 
+    @property
+    def is_oldest(self) -> bool:
+        """Whether it predates Redis boundaries, URLs with several hosts, and operator replicas that agree without an election."""
+        return "Redis" not in (self.chart / "files/crds/fencedlock.dev_writeboundaries.yaml").read_text()
+
 
 class World:
     """Everything that runs. `logs` outlives it."""
 
-    def __init__(self, logs: Path, program: Path, history: History, defect: str, older: Path | None, has_keys: bool, has_mysql: bool) -> None:
+    def __init__(self, logs: Path, program: Path, history: History, defect: str, older: Path | None, further_locks: Iterable[str]) -> None:
         self.logs, self.history, self.defect = logs, history, defect
         # The databases run as users of their own, who have to reach their files.
         self.folder = Path(tempfile.mkdtemp(prefix="fencedlock-campaign."))
         self.folder.chmod(0o755)
         self.present = Release(spoil(program, defect, self.folder) if defect in PROGRAM else program, ROOT / "charts/fencedlock")
         self.release = Release(older / "fencedlock", older / "chart") if older else self.present
-        # What it did not know yet, nobody declares.
-        self.boundaries = {lock: [name for name in names if not older or not name.startswith("redis")] for lock, names in BOUNDARIES.items()}
-        if older:
-            del self.boundaries[CONTROLLER_LOCK]
-        self.mysql = MariaDb(self.folder / "mariadb", logs, history) if has_mysql and not older else None
-        if not self.mysql:
-            del self.boundaries[MYSQL_LOCK]
+        self.all_locks = [*LOCKS, *further_locks]
+        self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock != KEYED_LOCK}
+        if self.release.is_oldest:
+            self.boundaries["b"] = ["pg-b"]
+        self.mysql = MariaDb(self.folder / "mariadb", logs) if MYSQL_LOCK in self.all_locks else None
         self.locks = [lock for lock in self.boundaries if lock != CONTROLLER_LOCK]
-        """The locks whose workers take a Lease and wait for their grant."""
+        """The locks whose workers compete for one lock, and are not pods."""
         self.tools = ROOT / ".cache/tools/bin"
         self.ways: dict[str, Way] = {}
         self.operators: dict[int, Process] = {}
@@ -81,12 +85,13 @@ class World:
         self.passwords: dict[str, str] = {}
         self.faults = Faults(self)
         self.controller = Controller(self)
-        self.keyed = KeyedLock(self) if has_keys and not older else None
+        self.keyed = KeyedLock(self) if KEYED_LOCK in self.all_locks else None
+        self.web_tiers: list[web.WebTier] = []
 
     # --- Its beginning
 
-    def begin(self) -> None:
-        """Starts everything, and waits until every lock is enforced."""
+    def begin(self, has_web: bool) -> None:
+        """Starts everything, and waits until every lock is enforced. `has_web` adds web tiers to Redis and the API server."""
         self.plane = Plane(self.tools, self.folder / "plane", self.logs)
         self.admin = self.folder / "admin.json"
         self.admin.write_text(self.kubectl("config", "view", "--raw", "--output=json"))
@@ -94,11 +99,13 @@ class World:
         # For faults: the API server may be away because of another one.
         self.quick = Kube(self.admin, timeout=1)
         self.database = Database(self.folder / "postgres", self.logs, self.relay)
-        self.database.begin(LOCKS)
+        setups = {ORDERED_LOCK: ordered.SETUP, CONDITIONAL_LOCK: conditional.SETUP}
+        self.database.begin(tables(lock) + setup for lock, setup in setups.items() if lock in self.locks)
         with self.database.admin() as admin:
             ledger.prepare(admin, self.print(self.release, "ledger", ledger.declaration(OPERATES), "--namespace", NAMESPACE, "--writer-role", "ledger_app"))
-        users = self.print(self.present, "guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
-        self.redis = RedisServer(self.folder / "redis", self.logs, users)
+        users = self.print(self.present if self.release.is_oldest else self.release, "guard", boundary("redis-b"), "--operator-role", "fencedlock").splitlines()
+        web_user = f"fl.{NAMESPACE}.b.1" if self.defect == "web-named-like-owner" else web.NAME
+        self.redis = RedisServer(self.folder / "redis", self.logs, users, [f"{web_user} on >{web.NAME} ~{web.NAME} +incr"])
         if self.mysql:
             self.mysql.begin(self.print(self.present, "guard", boundary(f"mysql-{MYSQL_LOCK}"), "--namespace", NAMESPACE, "--operator-role", "fencedlock"))
         self.declare()
@@ -110,11 +117,14 @@ class World:
         worker = self.account("worker", NAMESPACE, "worker")
         postgres, redis, mysql = self.relay_servers("writes")
         reader, mysql_reader = url("postgres", self.database.ports), self.mysql.port if self.mysql else 0
-        self.servers = Servers(url("ledger_app", postgres), reader, redis, self.redis.port, str(worker), self.boundaries, mysql, mysql_reader)
-        if self.mysql:
-            self.mysql.start_web(mysql)
-        # Two of the older ones contradict each other for ever.
-        for one in range(OPERATORS if self.release is self.present else 1):
+        writer = url("ledger_app", postgres)
+        self.servers = Servers(writer, reader, redis, self.redis.port, str(worker), self.boundaries, mysql, mysql_reader, self.plane.etcd, self.defect)
+        sessions = {MYSQL_LOCK: partial(web.mysql, mysql), ORDERED_LOCK: partial(web.postgres, writer)}
+        if has_web:
+            self.apply({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": web.NAME}})
+            sessions |= {"b": partial(web.redis, redis, web_user), "c": partial(web.objects, self.account(web.NAME, NAMESPACE, web.NAME))}
+        self.web_tiers = [web.WebTier(self.history, lock, session) for lock, session in sessions.items() if lock in self.locks]
+        for one in range(1 if self.release.is_oldest else OPERATORS):
             self.start_operator(one)
         self.observer = Observer(self.admin, self.history, History(self.logs / "statuses.jsonl", "campaign"), self.servers)
         self.start_workers()
@@ -137,9 +147,13 @@ class World:
     def is_enforced(self, locks: Iterable[str]) -> bool:
         """Whether every lock has an owner, and is enforced. A product with a defect may know that it is not."""
         self.controller.reconcile()
-        statuses = [self.observer.locks.get(lock, {}) for lock in locks]
-        is_known = self.defect in (*PROGRAM, "policy-only-audits")
-        return all(status.get("grant") and (is_known or (status["grant"]["state"], status["verdict"]) == ("Active", "Enforced")) for status in statuses)
+        is_known = self.defect in (*PROGRAM, "policy-only-audits", "web-named-like-owner")
+        for name in locks:
+            status = self.observer.locks.get(name, {})
+            best = "RiskAccepted" if name == CONDITIONAL_LOCK else "Enforced"
+            if not status.get("grant") or not is_known and (status["grant"]["state"], status["verdict"]) != ("Active", best):
+                return False
+        return True
 
     def print(self, release: Release, what: str, item: Object, *options: str) -> str:
         """What the program prints for a declaration."""
@@ -150,6 +164,10 @@ class World:
         """Runs kubectl as an admin."""
         env = os.environ | {"KUBECONFIG": str(self.plane.folder / "kubeconfig")}
         return subprocess.run([str(self.tools / "kubectl"), *arguments], env=env, input=given, check=True, text=True, stdout=subprocess.PIPE).stdout
+
+    def apply(self, *items: Object) -> None:
+        """Creates or updates objects in the campaign's namespace."""
+        self.kubectl("apply", "-n", NAMESPACE, "-f", "-", given=json.dumps({"kind": "List", "apiVersion": "v1", "items": items}))
 
     def relay(self, name: str, *targets: int) -> list[int]:
         """A way to some ports, which can be cut: the ports of its near end."""
@@ -203,20 +221,9 @@ class World:
             found = self.kube.call("GET", path)
             found["spec"]["versions"][0]["schema"]["openAPIV3Schema"].pop("x-kubernetes-validations")
             self.kube.call("PUT", path, found)
-        postgres, redis, mysql = self.relay_servers("databases")
-        self.urls = {"postgres": url("fencedlock", postgres), "redis": f"redis://fencedlock:op@127.0.0.1:{redis}"}
-        if self.mysql:
-            self.urls["mysql"] = f"mysql://fencedlock@127.0.0.1:{mysql}"
-        items = rights()
-        # An older program knows one host only.
-        self.connect(self.urls if self.release is self.present else self.urls | {"postgres": f"postgresql://fencedlock@127.0.0.1:{postgres[0]}/postgres"})
-        items += [item for name, boundaries in self.boundaries.items() for item in lock(name, boundaries)]
-        self.kubectl("apply", "-n", NAMESPACE, "-f", "-", given=json.dumps({"kind": "List", "apiVersion": "v1", "items": items}))
-
-    def connect(self, urls: dict[str, str]) -> None:
-        """Tells the operators where the databases are."""
-        secret: Object = {"kind": "Secret", "apiVersion": "v1", "metadata": {"name": "servers"}, "stringData": urls}
-        self.kubectl("apply", "-n", NAMESPACE, "-f", "-", given=json.dumps(secret))
+        self.credentials = Credentials(self)
+        self.credentials.publish()
+        self.apply(*rights(), *(item for name, boundaries in self.boundaries.items() for item in lock(name, boundaries)))
 
     def install(self) -> None:
         """What a chart brings but for the operators."""
@@ -247,7 +254,7 @@ class World:
         self.install()
         # The older operator cannot read a status with WritesNotCovered, which appears while another lock's guard is not proven.
         self.declare_harmless("head_*", "writes_*", ledger.TABLE)
-        self.connect(self.urls)
+        self.credentials.publish()
         self.start_operator(1)
 
     def declare_harmless(self, *tables: str) -> None:
@@ -259,11 +266,12 @@ class World:
 
     def end_upgrade(self) -> None:
         """Replaces the older operator, too."""
-        self.operators[0].kill()
         self.start_operator(0)
 
     def start_operator(self, one: int) -> None:
-        """Starts an operator anew."""
+        """Starts an operator, in place of the one that may be running."""
+        if one in self.operators:
+            self.operators[one].kill()
         env = {"KUBECONFIG": str(self.configs[one]), "RUST_LOG": "info", "LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": str(self.clock(one, "+0"))}
         env |= {"FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
         command = [str(self.release.program), "operator", "--namespace", NAMESPACE]
@@ -282,13 +290,13 @@ class World:
         name = f"{lock}{one}-{len(self.passwords) + 1}"
         # What a program does that takes the Lease itself: docs/redis.md.
         name += f"_{sha256(password.encode()).hexdigest()}" if f"redis-{lock}" in self.boundaries[lock] else ""
-        self.workers[lock, one] = self.spawn("worker", lock, name, password, self.servers)
+        self.workers[lock, one] = self.spawn("ordered_worker" if lock == ORDERED_LOCK else "worker", lock, name, password, self.servers)
 
     def spawn(self, module: str, lock: str, name: str, password: str, servers: Servers) -> Process:
         """Starts the process of a worker or a controller replica."""
         self.passwords[name] = password
         told: dict[str, Any] = {"lock": lock, "name": name, "password": password, "life": self.observer.life, "history": str(self.logs / "history.jsonl")}
-        told |= {"servers": asdict(servers), "eager": self.defect == "eager-worker", "defect": self.defect}
+        told["servers"] = asdict(servers)
         # With a defect the operator may know that the lock is not enforced, and that is no reason to look away.
         told["knows"] = self.defect in PROGRAM
         # The servers come first: they decide what is measured. A signal that it does not know yet must not end it.
@@ -363,9 +371,9 @@ class World:
                 self.controller.report_restored_pods()
                 # The restored Lease may name a former leader, which then is the owner again.
                 self.observer.granted[CONTROLLER_LOCK].clear()
-                for one, operator in self.operators.items():
-                    operator.kill()
+                for one in self.operators:
                     self.start_operator(one)
+            self.faults.repair_logins()
             locks = list(self.boundaries if what == "restore-etcd" else self.locks)
             if self.defect != "restore-without-recover":
                 self.recover([*locks, KEYED_LOCK] if self.keyed else locks)
@@ -416,8 +424,8 @@ class World:
         self.controller.stop_lost()
         if self.keyed:
             self.keyed.await_progress()
-        if self.mysql:
-            self.mysql.await_progress()
+        for tier in self.web_tiers:
+            tier.await_progress()
         status, count = self.observer.busiest()
         self.history.add("versions", status=status, count=count)
 
@@ -470,6 +478,10 @@ class World:
         operations = ledger.Ledger(self.servers.reader, OPERATES, None)
         self.history.add("operations", lock=OPERATES, life=self.observer.life, states=operations.states())
         operations.close()
+        if CONDITIONAL_LOCK in self.locks:
+            with self.database.admin() as admin:
+                total, writes = admin.execute(conditional.COUNTS.encode()).fetchall()[0]
+            self.history.add("total", lock=CONDITIONAL_LOCK, total=total, writes=writes)
         if self.keyed:
             self.keyed.write_down()
 

@@ -17,13 +17,15 @@ from typing import Any, Protocol, Self
 
 import psycopg
 import pymysql
+from psycopg.types.numeric import Int8
 
+from campaign import conditional, ordered
 from campaign.kube import NAMESPACE, Kube, Refused, Unreachable, path_of
 
 Run = tuple[int, int, int, str]
 """Accepted writes in a row under one claim: the first number, the last, the epoch, the owner."""
 
-BOUNDARIES = {"a": ["pg-a"], "b": ["pg-b", "redis-b"], "c": ["pg-c", "objects-c"], "d": ["account-d"], "f": ["mysql-f"]}
+BOUNDARIES = {"a": ["pg-a"], "b": ["pg-b", "redis-b"], "c": ["pg-c", "objects-c"], "d": ["account-d"], "f": ["mysql-f"], "g": ["ordered-g"], "h": ["conditional-h"]}
 """Where the writes of each lock land."""
 
 MYSQL_TABLES = ("app.writes", "app.spare")
@@ -62,6 +64,8 @@ class Servers:
     boundaries: dict[str, list[str]]
     mysql: int
     mysql_reader: int
+    etcd: str
+    defect: str
 
 
 class Writer(Protocol):
@@ -86,6 +90,12 @@ def connect(boundary: str, servers: Servers, owner: Owner | None) -> Writer:
     match kind:
         case "pg":
             return Postgres(servers.postgres if owner else servers.reader, lock, owner)
+        case "ordered" if owner:
+            return Postgres(servers.postgres, lock, owner, ordered.WORKER_ROLE)
+        case "conditional" if owner:
+            return Conditional(servers.postgres, lock, owner, servers.defect)
+        case "ordered" | "conditional":
+            return Postgres(servers.reader, lock, None)
         case "redis":
             return Redis(servers.redis if owner else servers.redis_reader, lock, owner)
         case "mysql":
@@ -105,7 +115,6 @@ create table writes_{lock} (n bigint primary key, claim text not null default cu
 create table head_{lock} (n bigint not null);
 insert into head_{lock} values (0);
 alter table writes_{lock} owner to ledger_owner;
-grant select, insert, update, delete on writes_{lock}, head_{lock} to ledger_app;
 """
 
 
@@ -123,45 +132,78 @@ def parse(text: str | None) -> tuple[int, str]:
 class Postgres:
     """Rows in a guarded table."""
 
-    def __init__(self, url: str, lock: str, owner: Owner | None) -> None:
+    def __init__(self, url: str, lock: str, owner: Owner | None, role: str | None = None) -> None:
         self._lock = lock
         try:
-            self._database = psycopg.connect(url, autocommit=True, options=claim(lock, owner), connect_timeout=3, prepare_threshold=1)
+            self._database = psycopg.connect(
+                url, user=role, autocommit=True, options=claim(lock, owner), connect_timeout=3, prepare_threshold=1, cursor_factory=psycopg.RawCursor
+            )
         except psycopg.Error as error:
             raise Failed(str(error)) from error
 
-    def _query(self, sql: str) -> list[tuple[int, str]]:
+    def _query(self, sql: str, *parameters: object) -> list[tuple[Any, ...]]:
         try:
-            return self._database.execute(sql.encode()).fetchall()
+            return self._database.execute(sql.encode(), parameters).fetchall()
         except psycopg.Error as error:
-            if error.sqlstate == "FL002":
+            if error.sqlstate in ("FL002", "FL004"):
                 raise Stale from error
             raise Failed(f"{error.sqlstate}: {error}") from error
 
+    def floor(self) -> int:
+        """The floor of an external lock."""
+        return int(self._query("select fencedlock.floor($1)", f"{NAMESPACE}/{self._lock}")[0][0])
+
+    def take(self, floor: int, token: int, name: str) -> int:
+        """Takes the fence of an external lock, and returns the epoch."""
+        return parse(self._query("select fencedlock.take($1, $2::bigint, $3::bigint, $4)", f"{NAMESPACE}/{self._lock}", floor, token, name)[0][0])[0]
+
     def last(self) -> tuple[int, int, str]:
-        rows = self._query(f"select n, claim from writes_{self._lock} order by n desc limit 1")
+        rows = self._query(f"select n, claim from writes_{self._lock} where n > 0 order by n desc limit 1")
         return (rows[0][0], *parse(rows[0][1])) if rows else (0, 0, "")
 
-    def write(self, pause: float) -> int:
+    def _insert(self) -> int:
         lock = self._lock
-        insert = f"with h as (update head_{lock} set n = n + 1 returning n) insert into writes_{lock} (n) select n from h returning n, claim"
-        if not pause:
-            return self._query(insert)[0][0]
+        return int(self._query(f"with h as (update head_{lock} set n = n + 1 returning n) insert into writes_{lock} (n) select n from h returning n")[0][0])
+
+    def write(self, pause: float) -> int:
+        return self._write_in_transaction(pause) if pause else self._insert()
+
+    def _write_in_transaction(self, pause: float) -> int:
         try:
             with self._database.transaction():
-                number = self._query(insert)[0][0]
+                number = self._insert()
                 time.sleep(pause)
         except psycopg.Error as error:
             raise Failed(f"{error.sqlstate}: {error}") from error
         return number
 
     def runs(self) -> list[Run]:
-        islands = f"select claim, n, n - row_number() over (partition by claim order by n) as island from writes_{self._lock}"
+        islands = f"select claim, n, n - row_number() over (partition by claim order by n) as island from writes_{self._lock} where n > 0"
         rows = self._database.execute(f"select min(n), max(n), claim from ({islands}) i group by claim, island order by 1".encode())
         return [(first, last, *parse(claim)) for first, last, claim in rows]
 
     def close(self) -> None:
         self._database.close()
+
+
+class Conditional(Postgres):
+    """Increments a total with the declared statement. The record of the write comes first, so its lock on `head` also covers the read."""
+
+    def __init__(self, url: str, lock: str, owner: Owner, defect: str) -> None:
+        super().__init__(url, lock, owner, conditional.WORKER_ROLE)
+        self._owner, self._defect = owner, defect
+
+    def _insert(self) -> int:
+        number = super()._insert()
+        total = int(self._query(f"select total from {conditional.TABLE} where id = $1", conditional.KEY)[0][0])
+        statement = f"{conditional.UPDATE} RETURNING id" if self._defect == "other-statement-runs" else conditional.STATEMENT
+        is_accepted = self._query(statement, conditional.KEY, str(total + 1), Int8(self._owner.epoch), self._owner.name)
+        if not is_accepted and self._defect != "empty-result-ignored":
+            raise Stale
+        return number
+
+    def write(self, pause: float) -> int:
+        return self._write_in_transaction(max(pause, AWHILE))
 
 
 class MySqlSession:
@@ -232,7 +274,7 @@ class MySql(MySqlSession):
 class Redis:
     """Entries at the end of a list. The server says how long it is by then."""
 
-    def __init__(self, port: int, lock: str, owner: Owner | None) -> None:
+    def __init__(self, port: int, lock: str, owner: Owner | None, login: tuple[str, str] = ("adm", "adm")) -> None:
         self._list = f"{lock}:writes"
         self._owner = owner
         try:
@@ -243,7 +285,7 @@ class Redis:
         if owner:
             self.ask("AUTH", f"fl.{NAMESPACE}.{lock}.{owner.epoch}", owner.password)
         else:
-            self.ask("AUTH", "adm", "adm")
+            self.ask("AUTH", *login)
 
     def _answer(self) -> object:
         line = self._answers.readline()

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Prints a folder with what users of an earlier release have: `fencedlock`, a static binary; `chart` and `crds`. The first run builds them, which
+# takes some minutes.
+#
+# usage: hack/older-release.sh COMMIT
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+[[ $# = 1 && $1 =~ ^[0-9a-f]{7,40}$ ]] || { echo "usage: hack/older-release.sh COMMIT, with the commit's hash" >&2; exit 2; }
+commit=$1
+out=$PWD/.cache/release-$commit
+if [ ! -e "$out/fencedlock" ]; then
+  git cat-file -e "$commit^{commit}" 2> /dev/null || { echo "older-release: this clone has no commit $commit: run git fetch --unshallow" >&2; exit 1; }
+  rm -rf "$out"
+  mkdir -p "$out/source"
+  git archive "$commit" | tar --extract --directory "$out/source"
+  echo "older-release: building the binary of commit $commit, which takes a few minutes" >&2
+  target=$(uname -m)-unknown-linux-gnu
+  # Not optimised: nothing is measured with it.
+  (cd "$out/source" && CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$out/target RUSTFLAGS="-C target-feature=+crt-static" \
+    cargo build --quiet --locked --target "$target")
+  mv "$out/source/charts/fencedlock" "$out/chart"
+  mv "$out/source/crds" "$out/crds"
+  mv "$out/target/$target/debug/fencedlock" "$out/fencedlock"
+  rm -rf "$out/source" "$out/target"
+fi
+echo "$out"
