@@ -44,7 +44,9 @@ def further_locks(arguments: argparse.Namespace) -> tuple[str, ...]:
         return ()
     if arguments.all:
         return CONTROLLER_LOCK, *OPTIONAL_LOCKS
-    return (LOCK_OF.get(arguments.defect, CONTROLLER_LOCK),)
+    if arguments.defect in LOCK_OF:
+        return (LOCK_OF[arguments.defect],)
+    return () if arguments.defect in FAULT_OF else (CONTROLLER_LOCK,)
 
 
 def run(arguments: argparse.Namespace) -> int:

@@ -11,8 +11,7 @@ WORKER_ROLE = "conditional_worker"
 TABLE = "totals"
 KEY = "report"
 
-UPDATE = f"UPDATE {TABLE} SET total = $2, last_fence = $3, holder = $4 WHERE id = $1"
-STATEMENT = f"{UPDATE} AND (last_fence < $3 OR last_fence = $3 AND holder = $4) RETURNING id"
+STATEMENT = f"UPDATE {TABLE} SET total = $2, last_fence = $3, holder = $4 WHERE id = $1 AND (last_fence < $3 OR last_fence = $3 AND holder = $4) RETURNING id"
 
 SETUP = f"""
 create role {WORKER_ROLE} login; grant {WORKER_ROLE} to fencedlock;

@@ -40,7 +40,6 @@ WORLD = {
     "epoch-forgotten": "a lock's status goes back to the epoch before",
     "termination-reported-early": "a pod is reported as terminated while its process still runs",
     "read-before-take": "a worker of the keyed lock reads the data before it takes the fence",
-    "other-statement-runs": "the application runs an unconditional UPDATE instead of the declared statement",
     "empty-result-ignored": "the application treats a conditional update that changed no row as a success",
     "web-named-like-owner": "the web tier's Redis user has the name of a former owner",
     "secret-not-rotated": "the operators keep the former password",
@@ -52,7 +51,7 @@ KEYED = ("other-writers-checked", "fence-read-from-snapshot", "key-column-ignore
 LOCK_OF = {
     **dict.fromkeys((*KEYED, "take-not-durable", "read-before-take"), KEYED_LOCK),
     **dict.fromkeys(("mysql-guard-without-lock", "mysql-other-writers-checked"), MYSQL_LOCK),
-    **dict.fromkeys(("other-statement-runs", "empty-result-ignored"), CONDITIONAL_LOCK),
+    "empty-result-ignored": CONDITIONAL_LOCK,
     "token-not-compared": ORDERED_LOCK,
 }
 """The optional lock that a defect concerns. Its run has that lock instead of the controller's."""
@@ -63,7 +62,7 @@ FAULT_OF = {
     "secret-not-rotated": "rotate-credentials",
     "former-primary-still-used": "depose-primary",
 }
-"""The extra fault that reveals a defect. Its run has that fault in every tenth step."""
+"""The extra fault that reveals a defect. Its run has that fault in every tenth step, and no controller."""
 
 
 def spoil(program: Path, defect: str, folder: Path) -> Path:

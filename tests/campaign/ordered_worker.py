@@ -22,7 +22,6 @@ from campaign.writers import Failed, Owner, Postgres, Stale, connect
 
 KEY = base64.b64encode(b"/campaign/lock").decode()
 TTL_SECONDS = 4
-POLL_SECONDS = 0.15
 STALL_SECONDS = 1.5
 
 
@@ -35,7 +34,6 @@ class OrderedWorker(Worker):
     """The floor and the token of its last acquisition."""
 
     def compete(self) -> None:
-        time.sleep(POLL_SECONDS)
         held_by = next((key["lease"] for key in self._etcd("kv/range", key=KEY).get("kvs", [])), None)
         steals = self.steals.is_set()
         self.steals.clear()

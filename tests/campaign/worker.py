@@ -76,7 +76,7 @@ class Worker:
                 self.compete()
             except (Unreachable, Refused):
                 pass
-            time.sleep(LOOK)
+            time.sleep(LOOK + self.servers.idle)
 
     def compete(self) -> None:
         """Looks at the Lease once, and renews or takes it where it may."""
@@ -148,10 +148,11 @@ class Worker:
                     first = number
                 last, last_sent = number, sent
                 since = 0.0
+                time.sleep(self.servers.idle / 10)
             except Stale:
                 since = since or time.monotonic()
                 refused += 1
-                time.sleep(0.02)
+                time.sleep(0.02 + self.servers.idle / 2)
             except Failed as error:
                 self.history.add("failed", **told, why=str(error)[:120])
                 if writer:

@@ -118,7 +118,8 @@ class World:
         postgres, redis, mysql = self.relay_servers("writes")
         reader, mysql_reader = url("postgres", self.database.ports), self.mysql.port if self.mysql else 0
         writer = url("ledger_app", postgres)
-        self.servers = Servers(writer, reader, redis, self.redis.port, str(worker), self.boundaries, mysql, mysql_reader, self.plane.etcd, self.defect)
+        idle = 0.15 if len(self.all_locks) > len(LOCKS) + 1 else 0.0
+        self.servers = Servers(writer, reader, redis, self.redis.port, str(worker), self.boundaries, mysql, mysql_reader, self.plane.etcd, self.defect, idle)
         sessions = {MYSQL_LOCK: partial(web.mysql, mysql), ORDERED_LOCK: partial(web.postgres, writer)}
         if has_web:
             self.apply({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": web.NAME}})

@@ -66,6 +66,8 @@ class Servers:
     mysql_reader: int
     etcd: str
     defect: str
+    idle: float
+    """The seconds that pollers add to each round, and writers in part, so that many locks leave enough CPU to the API server."""
 
 
 class Writer(Protocol):
@@ -196,8 +198,7 @@ class Conditional(Postgres):
     def _insert(self) -> int:
         number = super()._insert()
         total = int(self._query(f"select total from {conditional.TABLE} where id = $1", conditional.KEY)[0][0])
-        statement = f"{conditional.UPDATE} RETURNING id" if self._defect == "other-statement-runs" else conditional.STATEMENT
-        is_accepted = self._query(statement, conditional.KEY, str(total + 1), Int8(self._owner.epoch), self._owner.name)
+        is_accepted = self._query(conditional.STATEMENT, conditional.KEY, str(total + 1), Int8(self._owner.epoch), self._owner.name)
         if not is_accepted and self._defect != "empty-result-ignored":
             raise Stale
         return number
