@@ -40,8 +40,6 @@ class Credentials:
         self._world.apply({"kind": "Secret", "apiVersion": "v1", "metadata": {"name": "servers"}, "stringData": self._urls()})
 
     def _change_secret(self) -> bool:
-        if self._world.defect == "secret-not-rotated":
-            return True
         with suppress(Unreachable, Refused):
             self._world.quick.merge(path_of("secrets", "servers"), {"stringData": self._urls()})
             return True

@@ -42,7 +42,6 @@ WORLD = {
     "read-before-take": "a worker of the keyed lock reads the data before it takes the fence",
     "empty-result-ignored": "the application treats a conditional update that changed no row as a success",
     "web-named-like-owner": "the web tier's Redis user has the name of a former owner",
-    "secret-not-rotated": "the operators keep the former password",
     "former-primary-still-used": "the operators' connections lead to a deposed primary",
 }
 """What is wrong in the world."""
@@ -59,7 +58,7 @@ LOCK_OF = {
 FAULT_OF = {
     "token-not-compared": "steal-all",
     "trigger-sought-anywhere": "swap-table",
-    "secret-not-rotated": "rotate-credentials",
+    "web-named-like-owner": "steal-all",
     "former-primary-still-used": "depose-primary",
 }
 """The extra fault that reveals a defect. Its run has that fault in every tenth step, and no controller."""
