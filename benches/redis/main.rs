@@ -1,5 +1,5 @@
 //! Benchmarks the Redis guard: write throughput of an owner and of an unrestricted user in alternating
-//! rounds, activation latency and proof duration. Run by `make bench`.
+//! rounds, activation latency, proof duration, and the load of 200 boundaries on one server. Run by `make bench`.
 
 #![allow(
     missing_docs,
@@ -19,14 +19,21 @@ mod results;
 #[path = "../../tests/redis/support.rs"]
 mod support;
 
-use std::{process::Command, time::Instant};
+use std::{
+    process::Command,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use fencedlock::{api::GuardMode::Enforce, epoch::claim::redis_user};
+use fencedlock::{api::GuardMode::Enforce, boundary::redis::Redis, epoch::claim::redis_user};
+use futures::future::join_all;
 use results::{Goal, Results, quantile};
-use support::{Server, activate, examine, is_proven, password};
+use support::{Follower, Server, activate, examine, fleet_boundary, is_proven, password};
 
 /// The number of measurements per user.
 const ROUNDS: usize = 9;
+/// The time over which the commands at rest are counted: five polls.
+const REST: Duration = Duration::from_secs(20);
 
 #[tokio::main]
 async fn main() {
@@ -57,14 +64,52 @@ async fn main() {
         Goal::None,
     );
 
+    results.add("redis_proof_p50_ms", median_proof_ms(&boundary, 200).await, "ms", Goal::None);
+    measure_fleet(&mut results).await;
+    results.write();
+}
+
+async fn median_proof_ms(boundary: &Redis, epoch: u64) -> f64 {
     let mut proofs = Vec::new();
     for _ in 0..20 {
         let started = Instant::now();
-        assert!(is_proven(&examine(&boundary, 200, "a").await));
+        assert!(is_proven(&examine(boundary, epoch, "a").await));
         proofs.push(started.elapsed().as_secs_f64() * 1000.0);
     }
-    results.add("redis_proof_p50_ms", quantile(&mut proofs, 0.5), "ms", Goal::None);
-    results.write();
+    quantile(&mut proofs, 0.5)
+}
+
+/// Measures 200 boundaries of one namespace on one server, each with an owner.
+async fn measure_fleet(results: &mut Results) {
+    let server = Server::new();
+    let shared = Arc::default();
+    let url = server.url("fencedlock", "op");
+    let boundaries: Vec<_> =
+        (0..200).map(|i| fleet_boundary(&shared, &url, "team", &format!("lock-{i}"))).collect();
+
+    let started = Instant::now();
+    join_all(boundaries.iter().map(|boundary| activate(boundary, 1, "a"))).await;
+    results.add("redis_200_activations_s", started.elapsed().as_secs_f64(), "s", Goal::None);
+
+    let _followers = join_all(boundaries.iter().map(Follower::start)).await;
+    let before = commands_processed(&server).await;
+    tokio::time::sleep(REST).await;
+    let rate = (commands_processed(&server).await - before) / REST.as_secs_f64();
+    let connections = server.operator_connections().await.len() as f64;
+    results.add("redis_200_connections", connections, "connections", Goal::AtMost(1.0));
+    results.add("redis_200_commands_per_s", rate, "1/s", Goal::AtMost(5.0));
+
+    results.add("redis_200_proof_p50_ms", median_proof_ms(&boundaries[0], 1).await, "ms", Goal::None);
+    let started = Instant::now();
+    for examination in join_all(boundaries.iter().map(|boundary| examine(boundary, 1, "a"))).await {
+        assert!(is_proven(&examination), "{examination:?}");
+    }
+    results.add("redis_200_proofs_s", started.elapsed().as_secs_f64(), "s", Goal::None);
+}
+
+async fn commands_processed(server: &Server) -> f64 {
+    let info = server.query("INFO stats").await;
+    info.lines().find_map(|line| line.strip_prefix("total_commands_processed:")).unwrap().parse().unwrap()
 }
 
 /// Measures single-key writes from eight clients with a pipeline depth of 16, so that the server is the

@@ -32,7 +32,7 @@ pub struct BuiltInBackends {
     connections: postgres::SharedConnections,
     kubernetes: kubernetes::KubernetesState,
     accounts: SharedAccountState,
-    redis_polls: Arc<redis::SharedPolls>,
+    redis: Arc<redis::SharedState>,
     mysql: mysql::SharedState,
 }
 
@@ -45,7 +45,7 @@ impl BuiltInBackends {
             connections: postgres::SharedConnections::default(),
             kubernetes: kubernetes::KubernetesState::default(),
             accounts: SharedAccountState::default(),
-            redis_polls: Arc::default(),
+            redis: Arc::default(),
             mysql: mysql::SharedState::default(),
         }
     }
@@ -122,7 +122,7 @@ impl Backends for BuiltInBackends {
                 let redis = redis::Redis::new(access, boundary_ref, spec, mode)
                     .with_connection_spec(connection)
                     .with_grant_checks(&self.client);
-                return Some(Arc::new(redis.with_shared_polls(&self.redis_polls)));
+                return Some(Arc::new(redis.with_shared_state(&self.redis)));
             }
             BoundaryType::MySQL => {
                 let has_database_epochs = lock.map(|lock| lock.spec.has_database_epochs());

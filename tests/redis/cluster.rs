@@ -3,7 +3,10 @@
 use std::process::{Command, Stdio};
 
 use crate::common::reserve_port;
-use crate::support::{Server, TIMEOUT, activate, as_owner, examine, is_proven, password, wait_for_reply};
+use crate::support::{
+    Follower, Server, TIMEOUT, activate, as_owner, examine, fleet_boundary, is_proven, password,
+    wait_for_reply,
+};
 use fencedlock::{
     api::{GuardMode::Enforce, LimitName, RedisBoundary},
     boundary::{
@@ -218,6 +221,28 @@ async fn owner_continues_after_a_cluster_failover() {
         ("OK".into(), "WRONGPASS".into())
     );
     following.abort();
+}
+
+#[tokio::test]
+async fn each_primary_has_one_poll_and_a_boundary_follows_its_keys() {
+    let [first, second] = cluster().await;
+    let shared = std::sync::Arc::default();
+    // The URLs lead to different nodes, and all keys are on the first.
+    let [staying, moving] = [(&first, "queue"), (&second, "ledger")]
+        .map(|(seed, name)| fleet_boundary(&shared, &seed.url("fencedlock", "op"), "team", name));
+    activate(&staying, 7, "a").await;
+    activate(&moving, 7, "a").await;
+    let mut staying = Follower::start(&staying).await;
+    let mut moving = Follower::start(&moving).await;
+    let connection = first.wait_for_connections(1).await;
+    second.wait_for_connections(0).await;
+
+    reshard(&first, &second).await;
+    assert_eq!(moving.wait_for(Change::Unfenced).await, [Change::Guard]);
+    second.wait_for_connections(1).await;
+    first.query("ACL SETUSER fl.team.queue.7 resetkeys").await;
+    assert_eq!(staying.wait_for(Change::Unfenced).await, []);
+    assert_eq!(first.wait_for_connections(1).await, connection);
 }
 
 /// A cluster client logs in to all nodes, and writes to the one that has the keys.

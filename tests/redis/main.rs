@@ -20,5 +20,6 @@ mod defects;
 mod failover;
 mod guard;
 mod persistence;
+mod polling;
 mod race;
 mod support;

@@ -259,7 +259,7 @@ async fn a_bypass_that_was_absent_only_between_two_polls_triggers_an_examination
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let mut poller =
         boundary.follow(std::sync::Arc::new(move |change| sender.send(change).unwrap())).unwrap();
-    // The poller runs only within this closure, so it never sees the server without the bypass.
+    // The boundary compares snapshots only within this closure.
     let mut next_change = async || {
         tokio::select! {
             () = &mut poller => unreachable!(),

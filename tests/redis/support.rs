@@ -3,7 +3,10 @@
 use std::{
     path::PathBuf,
     process::{Child, Command, Stdio},
-    sync::atomic::{AtomicU32, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use fencedlock::{
@@ -12,7 +15,7 @@ use fencedlock::{
         Activation, Backend, Change, ExamineError, ExamineRequest, Owner, Report,
         postgres::ConnectionSource,
         proof::{Examination, conclude},
-        redis::{OPERATOR, Redis, RedisBoundaryRef},
+        redis::{OPERATOR, Redis, RedisBoundaryRef, SharedState},
     },
     client::redis::Password,
     epoch::{Epoch, Holder},
@@ -207,6 +210,22 @@ impl Server {
         boundary_at(&self.url("fencedlock", "op"), None, (boundary, lock), mode)
     }
 
+    /// The IDs of the connections of the operator's users, whose names begin with `fencedlock`.
+    pub async fn operator_connections(&self) -> Vec<String> {
+        let clients = self.query("CLIENT LIST").await;
+        let own = clients.lines().filter(|client| client.contains(" user=fencedlock"));
+        own.map(|client| client.split(' ').next().unwrap().to_owned()).collect()
+    }
+
+    /// Waits until the operator has exactly `count` connections, and returns their IDs.
+    pub async fn wait_for_connections(&self, count: usize) -> Vec<String> {
+        eventually(&format!("{count} connections of the operator"), async || {
+            let connections = self.operator_connections().await;
+            if connections.len() == count { Ok(connections) } else { Err(connections) }
+        })
+        .await
+    }
+
     /// Logs in as an owner on a new connection, writes, and returns the reply.
     pub async fn write(&self, password: &Password, epoch: u64) -> String {
         match connect_as_owner(&self.url("x", "x"), password, epoch).await {
@@ -229,7 +248,18 @@ pub fn boundary_at(url: &str, master: Option<&str>, names: (&str, &str), mode: G
 }
 
 /// A boundary in which `fields` replace those of the usual `spec.redis`.
-pub fn boundary_with(
+pub fn boundary_with(url: &str, fields: serde_json::Value, names: (&str, &str), mode: GuardMode) -> Redis {
+    boundary_in("team", url, fields, names, mode)
+}
+
+/// One of an operator's enforcing boundaries. It has a lock of the same name, and guards `{name}:*`.
+pub fn fleet_boundary(shared: &Arc<SharedState>, url: &str, namespace: &str, name: &str) -> Redis {
+    let fields = json!({"keys": [format!("{{{name}}}:*")]});
+    boundary_in(namespace, url, fields, (name, name), GuardMode::Enforce).with_shared_state(shared)
+}
+
+fn boundary_in(
+    namespace: &str,
     url: &str,
     fields: serde_json::Value,
     (boundary, lock): (&str, &str),
@@ -240,7 +270,7 @@ pub fn boundary_with(
     spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     let spec: RedisBoundary = serde_json::from_value(spec).unwrap();
     let boundary_ref = RedisBoundaryRef {
-        namespace: "team".into(),
+        namespace: namespace.into(),
         boundary: boundary.into(),
         lock: lock.into(),
         known_for: TIMEOUT,
@@ -339,18 +369,23 @@ impl Follower {
     pub async fn start(boundary: &Redis) -> Self {
         let (sender, changes) = tokio::sync::mpsc::unbounded_channel();
         let task = tokio::spawn(
-            boundary
-                .follow(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default()))
-                .unwrap(),
+            boundary.follow(Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
         );
         let mut follower = Self { changes, task };
         follower.wait_for(Change::Guard).await;
         follower
     }
 
-    pub async fn wait_for(&mut self, expected: Change) {
-        let received = async { while self.changes.recv().await.unwrap() != expected {} };
-        assert!(tokio::time::timeout(TIMEOUT, received).await.is_ok(), "{expected:?} was not reported");
+    /// Waits for a change, and returns those that were reported before it.
+    pub async fn wait_for(&mut self, expected: Change) -> Vec<Change> {
+        let mut earlier = Vec::new();
+        loop {
+            match tokio::time::timeout(TIMEOUT, self.changes.recv()).await {
+                Ok(Some(change)) if change == expected => return earlier,
+                Ok(Some(change)) => earlier.push(change),
+                _ => panic!("{expected:?} was not reported, only {earlier:?}"),
+            }
+        }
     }
 }
 

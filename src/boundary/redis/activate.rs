@@ -18,7 +18,7 @@ use super::{
     error::{Cause, RedisFailure},
     names::{CLOSED, PERSISTED, RedisNames},
     persistence::{self, Durability, UserStore},
-    server::{CommandArgs, RedisSession, args},
+    server::{CommandArgs, RedisSession, Reply, args, parse_reply},
     template::{Template, USER},
 };
 use crate::{
@@ -90,6 +90,40 @@ pub(super) struct FenceState {
 }
 
 impl FenceState {
+    /// Builds the snapshot from the names of all users, and takes the values of [`RedisNames::fence_keys`]
+    /// from `values`.
+    pub(super) fn parse(
+        names: &RedisNames,
+        run_id: &str,
+        values: &mut impl Iterator<Item = Reply>,
+        users: &[String],
+    ) -> Result<Self, RedisFailure> {
+        let [fence, closed, persisted] =
+            std::array::from_fn(|_| parse_reply::<Option<String>>(values.next()));
+        let state = state(fence?.as_deref(), names.owner_users(users));
+        let closed = closed?;
+        let persisted = persisted?.unwrap_or_default();
+        let persisted: Vec<_> = persisted.split(' ').collect();
+        let is_persisted = closed.is_some()
+            && persisted.get(1).copied() == closed.as_deref()
+            && persisted.get(2).is_none_or(|run| *run == run_id);
+        Ok(Self {
+            is_persisted,
+            is_saved: is_persisted && persisted[0] == SAVED,
+            is_at_risk: persisted[0] == AT_RISK,
+            lockout_id: closed,
+            ..state
+        })
+    }
+
+    /// Counts the owner's user as absent if its rules have no key patterns, as after a slot migration.
+    pub(super) fn forget_keyless_owner(&mut self, rules: &Value) {
+        if UserRules::parse(rules).is_some_and(|rules| rules.has_no_keys()) {
+            self.users.remove(&self.epoch);
+            self.rules = None;
+        }
+    }
+
     /// The user of an epoch below the fence.
     pub(super) fn former_owner(&self) -> Option<&str> {
         self.users.range(..self.epoch).next().map(|(_, user)| user.as_str())
@@ -188,49 +222,23 @@ pub(super) async fn watch_fence(
     let fence = guard.names.fence();
     let user = epoch.map(|epoch| guard.names.user(epoch));
     let watch = if guard.template.watches { args(["WATCH", fence]) } else { args(["PING"]) };
-    let [closed, persisted] = [CLOSED, PERSISTED].map(|name| guard.names.key(name));
-    let mut commands = vec![
-        watch,
-        args(["GET", fence]),
-        args(["GET", &closed]),
-        args(["GET", &persisted]),
-        args(["ACL", "USERS"]),
-    ];
+    let mut commands = vec![watch];
+    commands.extend(guard.names.fence_keys().map(|key| args(["GET", &key])));
+    commands.push(args(["ACL", "USERS"]));
     commands.extend(user.as_ref().map(|user| args(["ACL", "GETUSER", user])));
     let mut replies = session.pipeline(&commands).await?.into_iter();
-    let mut next = || replies.next().unwrap_or(Ok(Value::Nil));
-    next()?;
-    let read_error = |_| RedisFailure::refused("the server's reply cannot be parsed".to_owned());
-    let mut text =
-        || -> Result<Option<String>, RedisFailure> { redis::from_redis_value(next()?).map_err(read_error) };
-    let fence = text()?;
-    let closed = text()?;
-    let persisted = text()?;
-    let users: Vec<String> = redis::from_redis_value(next()?).map_err(read_error)?;
-    let rules = UserRules::parse(&next()?);
-    let persisted: Vec<_> = persisted.as_deref().unwrap_or_default().split(' ').collect();
-    let is_persisted = closed.is_some()
-        && persisted.get(1).copied() == closed.as_deref()
-        && persisted.get(2).is_none_or(|run| *run == guard.run_id);
-    let is_saved = is_persisted && persisted[0] == SAVED;
-    let is_at_risk = persisted[0] == AT_RISK;
-    let mut state = FenceState {
-        is_persisted,
-        is_saved,
-        is_at_risk,
-        lockout_id: closed,
-        ..state(fence.as_deref(), guard.names.owner_users(&users), rules)
-    };
-    // After a slot migration, the owner's user has no key patterns here yet and counts as absent. Another
-    // owner's keyless user is locked out as usual.
+    replies.next().transpose()?;
+    let rules = user.and_then(|_| replies.next_back());
+    let users: Vec<String> = parse_reply(replies.next_back())?;
+    let mut state = FenceState::parse(guard.names, guard.run_id, &mut replies, &users)?;
+    state.rules = UserRules::parse(&parse_reply(rules)?);
+    // Another owner's keyless user is locked out as usual.
     if guard.names.in_cluster
         && epoch.is_none_or(|epoch| epoch == state.epoch)
         && let Some(user) = state.users.get(&state.epoch)
-        && UserRules::parse(&session.query(&args(["ACL", "GETUSER", user])).await?)
-            .is_some_and(|rules| rules.has_no_keys())
     {
-        state.users.remove(&state.epoch);
-        state.rules = None;
+        let rules = session.query(&args(["ACL", "GETUSER", user])).await?;
+        state.forget_keyless_owner(&rules);
     }
     Ok(state)
 }
@@ -241,12 +249,12 @@ const NOT_NEEDED: &str = "nowhere";
 const AT_RISK: &str = "at-risk";
 
 /// Builds the snapshot. A higher epoch among the users overrides the fence key.
-fn state(fence: Option<&str>, users: BTreeMap<u64, String>, rules: Option<UserRules>) -> FenceState {
+fn state(fence: Option<&str>, users: BTreeMap<u64, String>) -> FenceState {
     let (epoch, holder) = fence.and_then(|fence| fence.split_once(' ')).unwrap_or_default();
     let epoch = epoch.parse().unwrap_or_default();
     let highest = users.last_key_value().map_or(0, |(epoch, _)| *epoch);
     let holder = (highest <= epoch).then(|| holder.to_owned());
-    FenceState { epoch: epoch.max(highest), holder, users, rules, ..FenceState::default() }
+    FenceState { epoch: epoch.max(highest), holder, users, ..FenceState::default() }
 }
 
 /// Stops watching the fence.
@@ -469,7 +477,7 @@ mod tests {
             epochs.iter().map(|epoch| (*epoch, format!("fl.n.a.{epoch}"))).collect::<BTreeMap<_, _>>()
         };
         let watch_fence = |fence, epochs: &[u64]| {
-            let state = state(fence, users(epochs), None);
+            let state = state(fence, users(epochs));
             (state.epoch, state.holder)
         };
         assert_eq!(watch_fence(None, &[]), (0, Some(String::new())));

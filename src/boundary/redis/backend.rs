@@ -8,11 +8,12 @@ use redis::Value;
 
 use super::{
     activate::{self, AdmittedOwner, FenceMove, FenceState, GrantChecker, GuardConfig},
-    basis::{PolledBasis, SharedPolls},
+    basis::PolledBasis,
     bypass, cluster,
     error::RedisFailure,
     names::{BOUNDARY, RedisNames, password_hash},
     server::{RedisServer, RedisSession, Topology, args},
+    shared_state::{ServerKey, SharedState},
     template::Template,
 };
 use crate::{
@@ -53,6 +54,7 @@ pub struct Redis {
     pub(super) template: Template,
     grants: Option<GrantChecker>,
     pub(super) polled: Arc<PolledBasis>,
+    pub(super) shared: Arc<SharedState>,
 }
 
 impl fmt::Debug for Redis {
@@ -92,7 +94,6 @@ impl Redis {
         mode: GuardMode,
     ) -> Self {
         let names = RedisNames::new(&boundary_ref.namespace, &boundary_ref.lock);
-        let polled = Arc::default();
         Self {
             access: access.into(),
             boundary_ref,
@@ -101,7 +102,8 @@ impl Redis {
             mode,
             template: Template::HONEST,
             grants: None,
-            polled,
+            polled: Arc::default(),
+            shared: Arc::default(),
         }
     }
 
@@ -112,10 +114,12 @@ impl Redis {
         self
     }
 
-    /// Shares the poller's state with the other backends of the same boundary.
+    /// Shares polls and replies with the operator's other backends.
     #[must_use]
-    pub(crate) fn with_shared_polls(mut self, polls: &SharedPolls) -> Self {
-        self.polled = polls.basis(&self.boundary_ref.namespace, &self.boundary_ref.boundary);
+    pub fn with_shared_state(mut self, shared: &Arc<SharedState>) -> Self {
+        let RedisBoundaryRef { namespace, boundary, .. } = &self.boundary_ref;
+        self.polled = shared.bases.get_or_default((namespace.clone(), boundary.clone()));
+        self.shared = Arc::clone(shared);
         self
     }
 
@@ -145,6 +149,23 @@ impl Redis {
             reapply: false,
             run_id: &primary.topology.run_id,
         }
+    }
+
+    /// Identifies the primary or one of its other nodes, as this boundary reaches it.
+    pub(super) fn server_key(&self, primary: &Primary, run_id: String) -> ServerKey {
+        let namespace = self.boundary_ref.namespace.clone();
+        ServerKey { namespace, connection: primary.server.connection_digest(), run_id }
+    }
+
+    /// Lists the users that could write the keys on the session's node.
+    pub(super) async fn list_writers(
+        &self,
+        primary: &Primary,
+        session: &mut RedisSession,
+    ) -> Result<Vec<bypass::UserPermissions>, RedisFailure> {
+        let key = self.server_key(primary, session.info(&["server"]).await?.run_id());
+        let commands = self.shared.command_tables.get_or_default(key).read(session).await?;
+        bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await
     }
 
     pub(super) async fn connect(&self) -> Result<(Primary, RedisSession), RedisFailure> {
@@ -289,11 +310,7 @@ impl Redis {
                 {
                     result.not_durable.get_or_insert_with(|| format!("{name}: {risk}"));
                 }
-                if audits {
-                    bypass::list_writers(&mut session, &self.names, &self.spec.keys).await
-                } else {
-                    Ok(Vec::new())
-                }
+                if audits { self.list_writers(primary, &mut session).await } else { Ok(Vec::new()) }
             };
             match lockout.await {
                 Ok(users) => result.users.extend(users),

@@ -1,20 +1,15 @@
 //! The state of a server that a proof depends on, shared between a boundary's poller and its examinations.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Weak},
-};
-
 use parking_lot::Mutex;
-use redis::Value;
+
+use super::snapshot::OtherUsers;
 
 /// The state on which a proof depends. Any change needs a new examination. The default stands for a server
 /// that refuses the operator.
 #[derive(Default, PartialEq)]
 pub(super) struct ProofBasis {
     pub(super) server: String,
-    /// The rules of all users except owners and canaries.
-    pub(super) other_users: Vec<(String, Value)>,
+    pub(super) other_users: OtherUsers,
     pub(super) has_former_owner: bool,
     pub(super) is_at_risk: bool,
 }
@@ -44,22 +39,5 @@ impl PolledBasis {
     /// Makes the next poll count as a change if an examination saw something else than the last one.
     pub(super) fn forget_unless(&self, examined: &ProofBasis) {
         self.0.lock().take_if(|polled| polled != examined);
-    }
-}
-
-/// Connects the examinations of each boundary with its poller, by namespace and name.
-#[derive(Default)]
-pub(crate) struct SharedPolls(Mutex<HashMap<(String, String), Weak<PolledBasis>>>);
-
-impl SharedPolls {
-    pub(super) fn basis(&self, namespace: &str, boundary: &str) -> Arc<PolledBasis> {
-        let key = (namespace.to_owned(), boundary.to_owned());
-        let mut all = self.0.lock();
-        all.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let basis = Arc::default();
-            all.retain(|_, basis| basis.strong_count() > 0);
-            all.insert(key, Arc::downgrade(&basis));
-            basis
-        })
     }
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use redis::Value;
-
 use super::{
     acl::{AclUser, Command, Selector},
     connections::Connections,
@@ -65,12 +63,12 @@ const STORES_CODE: &[&str] = &["function|load", "function|restore"];
 /// Lists every user that could write the keys. The lock's own users are checked only for keyless commands.
 pub(super) async fn list_writers(
     session: &mut RedisSession,
+    commands: &[Command],
     names: &RedisNames,
     keys: &[String],
 ) -> Result<Vec<UserPermissions>, RedisFailure> {
     let operator: String = session.query(&args(["ACL", "WHOAMI"])).await?;
     let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
-    let commands = Command::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
     let available = |names: &[&str]| -> Vec<_> {
         names.iter().filter_map(|name| commands.iter().find(|command| command.name == *name)).collect()
     };
@@ -83,9 +81,9 @@ pub(super) async fn list_writers(
             (Vec::new(), allowed(&user, &keyless_and_code))
         } else if user.name == operator && operator != "default" {
             // The operator has to manage users, and its password is in a Secret.
-            (writable(&user, &commands, keys), Vec::new())
+            (writable(&user, commands, keys), Vec::new())
         } else {
-            (writable(&user, &commands, keys), allowed(&user, &keyless))
+            (writable(&user, commands, keys), allowed(&user, &keyless))
         };
         if !keys.is_empty() || !keyless.is_empty() {
             writers.push(UserPermissions {

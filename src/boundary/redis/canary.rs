@@ -182,8 +182,10 @@ impl<'a> RedisCanary<'a> {
         let started = Instant::now();
         while started.elapsed() < COMMAND_TIMEOUT {
             let clients: String = self.operator_session.query(&args(["CLIENT", "LIST"])).await?;
-            let user = format!(" user={}", self.config.names.user(""));
-            if clients.lines().any(|client| client.contains(&user) && client.contains(" cmd=blmove ")) {
+            let blocked = clients.lines().filter(|client| client.contains(" cmd=blmove "));
+            let mut users =
+                blocked.flat_map(|client| client.split(' ')).filter_map(|field| field.strip_prefix("user="));
+            if users.any(|user| self.config.names.epoch_of(user).is_some()) {
                 return Ok(());
             }
             tokio::time::sleep(POLL_INTERVAL).await;

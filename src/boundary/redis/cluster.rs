@@ -62,6 +62,12 @@ pub(super) fn locate_slot(
     (primary, others)
 }
 
+/// The slots of the node that answered `CLUSTER NODES`, as text.
+pub(super) fn own_slots(nodes: &str) -> &str {
+    let is_own = |line: &&str| line.split(' ').nth(2).is_some_and(|flags| flags.contains("myself"));
+    nodes.lines().find(is_own).and_then(|line| line.splitn(9, ' ').nth(8)).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -95,6 +101,7 @@ mod tests {
                      c fd00::9:7002@17002 slave b 0 0 2 connected\n\
                      d 10.0.0.10:7003@17003 master,fail - 0 0 3 disconnected\n\
                      e :0@0 master,noaddr - 0 0 3 disconnected 5462\n";
+        assert_eq!(own_slots(nodes), "0-5460 [93-<-b]");
         let at = |host: &str, port| (host.to_owned(), port);
         let first = at("seed", 7000);
         let second = at("10.0.0.8", 7001);

@@ -100,7 +100,7 @@ impl Redis {
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
         examination.fence = fence(&read_fence(session, &self.guard(primary), owner).await?);
-        let mut users = bypass::list_writers(session, &self.names, &self.spec.keys).await?;
+        let mut users = self.list_writers(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
         if owner.is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none()) {
             examination.notes.push(
@@ -176,7 +176,7 @@ impl Redis {
             store.save(session).await?.risk()
         };
         examination.notes.extend(store.notes());
-        let mut users = bypass::list_writers(session, &self.names, &self.spec.keys).await?;
+        let mut users = self.list_writers(primary, session).await?;
         // Each server has users of its own.
         let current_owner = owner.map(admitted).filter(|owner| owner.epoch == state.epoch);
         let lockouts = self

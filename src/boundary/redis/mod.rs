@@ -11,6 +11,7 @@
 //! - `error` classifies the driver's errors.
 //! - `examine` runs the audits and the proof.
 //! - `poll` detects changes between examinations.
+//! - `shared_poll` reads a `snapshot` for all boundaries of a primary on one connection.
 //! - `persistence` keeps former owners out of the server's files.
 
 mod acl;
@@ -20,6 +21,7 @@ mod basis;
 mod bypass;
 mod canary;
 mod cluster;
+mod command_table;
 mod connections;
 mod error;
 mod examine;
@@ -32,11 +34,14 @@ mod poll;
 mod remove;
 mod server;
 mod settings;
+mod shared_poll;
+mod shared_state;
+mod snapshot;
 mod template;
 pub(super) mod worker;
 
 pub use backend::{Redis, RedisBoundaryRef};
-pub(crate) use basis::SharedPolls;
+pub use shared_state::SharedState;
 pub use template::{OPERATOR, Template};
 
 // Names from earlier releases.

@@ -64,6 +64,11 @@ impl RedisNames {
         untagged.iter().chain(with_hash_tag.iter().flatten()).any(|state_key| state_key == key)
     }
 
+    /// The keys that store the fence, the last lockout and the last persisted lockout.
+    pub(super) fn fence_keys(&self) -> [String; 3] {
+        [self.keys.clone(), self.key(CLOSED), self.key(PERSISTED)]
+    }
+
     /// All keys that store the lock's state.
     pub(super) fn state_keys(&self) -> [String; 4] {
         [self.keys.clone(), self.key(BOUNDARY), self.key(CLOSED), self.key(PERSISTED)]

@@ -6,18 +6,21 @@ use std::{
 };
 
 use backon::{BackoffBuilder, ExponentialBuilder};
-use redis::Value;
 
 use super::{
-    activate::{self, AdmittedOwner, FenceState},
+    activate::AdmittedOwner,
     backend::{Primary, Redis, fence},
     basis::ProofBasis,
     cluster::Address,
     error::RedisFailure,
-    names::{is_managed, password_hash},
-    server::{RedisSession, args},
+    names::password_hash,
+    server::RedisSession,
+    snapshot::{self, Snapshot},
 };
-use crate::boundary::backend::{Change, ChangeCallback};
+use crate::{
+    api::GuardMode,
+    boundary::backend::{Change, ChangeCallback},
+};
 
 /// The bounds of the backoff between two attempts to connect.
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
@@ -26,7 +29,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(4);
 /// The remaining results of the last poll.
 #[derive(Default)]
 struct LastPoll {
-    other_nodes: BTreeSet<Address>,
+    nodes: BTreeSet<Address>,
     epoch: u64,
 }
 
@@ -37,8 +40,8 @@ impl Redis {
         if self.polled.is_unknown() {
             return;
         }
-        let examined = match self.read_basis(primary, session).await {
-            Ok((basis, _)) => basis,
+        let examined = match snapshot::read_one(&primary.server, session, &primary.names).await {
+            Ok(snapshot) => self.basis(&snapshot),
             Err(error) if error.voids_proof() => ProofBasis::default(),
             // The examination fails too, and is retried.
             Err(_) => return,
@@ -46,21 +49,13 @@ impl Redis {
         self.polled.forget_unless(&examined);
     }
 
-    async fn read_basis(
-        &self,
-        primary: &Primary,
-        session: &mut RedisSession,
-    ) -> Result<(ProofBasis, FenceState), RedisFailure> {
-        let guard = self.guard(primary);
-        let state = activate::watch_fence(session, &guard, None).await?;
-        activate::unwatch(session).await?;
-        let basis = ProofBasis {
-            server: primary.topology.identity.clone(),
-            other_users: other_users(session).await?,
-            has_former_owner: guard.enforces && state.former_owner().is_some(),
-            is_at_risk: state.is_at_risk,
-        };
-        Ok((basis, state))
+    fn basis(&self, Snapshot { server, fence }: &Snapshot) -> ProofBasis {
+        ProofBasis {
+            server: server.identity.clone(),
+            other_users: server.other_users.clone(),
+            has_former_owner: self.mode == GuardMode::Enforce && fence.former_owner().is_some(),
+            is_at_risk: fence.is_at_risk,
+        }
     }
 
     /// Polls until the future is dropped, and reconnects as needed.
@@ -75,15 +70,15 @@ impl Redis {
         self.polled.forget();
         loop {
             let started = Instant::now();
-            if self.poll_primary(&mut last, &on_change).await.is_err_and(|error| error.voids_proof())
-                && self.polled.update(ProofBasis::default())
-            {
+            let result = self.poll_primary(&mut last, &on_change).await;
+            let was_outdated = result.is_ok() && self.polled.is_unknown();
+            if result.is_err_and(|error| error.voids_proof()) && self.polled.update(ProofBasis::default()) {
                 // The examination meets the same refusal and voids the proof. The next successful poll
                 // triggers another one.
                 last = LastPoll::default();
                 on_change(Change::Guard);
             }
-            if started.elapsed() > MAX_BACKOFF {
+            if was_outdated || started.elapsed() > MAX_BACKOFF {
                 backoff = policy.build();
             }
             tokio::time::sleep(backoff.next().unwrap_or(MAX_BACKOFF)).await;
@@ -97,36 +92,16 @@ impl Redis {
         on_change: &ChangeCallback,
     ) -> Result<(), RedisFailure> {
         let (primary, mut session) = self.connect().await?;
-        let guard = self.guard(&primary);
-        let idle_key = primary.names.key("never");
+        let mut snapshot = snapshot::read_one(&primary.server, &mut session, &primary.names).await?;
+        let poll =
+            self.shared.polls.get_or_default(self.server_key(&primary, primary.topology.run_id.clone()));
+        let subscription = poll.join(&primary.server, session, &primary.names);
         let mut reported = None;
         loop {
-            let (basis, state) = self.read_basis(&primary, &mut session).await?;
-            let other_nodes: BTreeSet<_> = if primary.names.in_cluster {
-                primary
-                    .server
-                    .node_for_key(&mut session, primary.names.fence())
-                    .await?
-                    .known_nodes()
-                    .collect()
-            } else {
-                session.topology().await?.replicas.into_iter().chain(primary.server.known_nodes()).collect()
-            };
-            // A new node may know any former owner.
-            if self.polled.update(basis) || !other_nodes.is_subset(&last.other_nodes) {
+            if self.needs_examination(&primary, &snapshot, last).await {
                 on_change(Change::Guard);
-            } else if last.epoch != state.epoch {
-                // Retry the nodes that the activation could not reach.
-                let holder = state.holder.as_deref().unwrap_or_default();
-                let current_owner = AdmittedOwner { epoch: state.epoch, holder, hash: password_hash(holder) };
-                let lockouts = self
-                    .lock_out_on_other_nodes(&primary, &guard, state.epoch, Some(&current_owner), false)
-                    .await;
-                if !lockouts.failed_nodes.is_empty() || lockouts.not_durable.is_some() {
-                    on_change(Change::Guard);
-                }
             }
-            *last = LastPoll { other_nodes, epoch: state.epoch };
+            let state = snapshot.fence;
             let is_admitted = fence(&state)
                 .zip(state.holder)
                 .is_some_and(|(fence, holder)| holder.is_empty() || fence.holder.is_some());
@@ -136,18 +111,35 @@ impl Redis {
                 on_change(Change::Unfenced);
             }
             reported = unfenced;
-            // An examination that saw something else may have reached another server, so reconnect.
-            if !session.wait_while_primary(&idle_key).await || self.polled.is_unknown() {
-                return Ok(());
-            }
+            snapshot = match subscription.next_snapshot().await {
+                // An examination that saw something else may have reached another server, so reconnect.
+                Some(next) if !self.polled.is_unknown() => next,
+                _ => return Ok(()),
+            };
         }
     }
-}
 
-async fn other_users(session: &mut RedisSession) -> Result<Vec<(String, Value)>, RedisFailure> {
-    let mut users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
-    users.retain(|user| !is_managed(user));
-    let requests: Vec<_> = users.iter().map(|user| args(["ACL", "GETUSER", user])).collect();
-    let replies = session.pipeline(&requests).await?;
-    users.into_iter().zip(replies).map(|(user, rules)| Ok((user, rules?))).collect()
+    /// Compares a snapshot with the last one. After a takeover, retries the nodes that the activation could
+    /// not reach.
+    async fn needs_examination(&self, primary: &Primary, snapshot: &Snapshot, last: &mut LastPoll) -> bool {
+        let epoch = snapshot.fence.epoch;
+        let mut nodes = snapshot.server.nodes.clone();
+        if !primary.names.in_cluster {
+            // Sentinel also knows the replicas that are disconnected.
+            nodes.extend(primary.server.known_nodes());
+        }
+        let before = std::mem::replace(last, LastPoll { nodes, epoch });
+        // A new node may know any former owner.
+        if self.polled.update(self.basis(snapshot)) || !last.nodes.is_subset(&before.nodes) {
+            return true;
+        }
+        if before.epoch == epoch {
+            return false;
+        }
+        let holder = snapshot.fence.holder.as_deref().unwrap_or_default();
+        let owner = AdmittedOwner { epoch, holder, hash: password_hash(holder) };
+        let lockouts =
+            self.lock_out_on_other_nodes(primary, &self.guard(primary), epoch, Some(&owner), false).await;
+        !lockouts.failed_nodes.is_empty() || lockouts.not_durable.is_some()
+    }
 }

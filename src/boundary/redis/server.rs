@@ -14,7 +14,10 @@ use super::{
     settings,
     template::SENTINEL_OPERATOR,
 };
-use crate::boundary::{access::Connector, resolve::ChannelBinding};
+use crate::{
+    boundary::{access::Connector, resolve::ChannelBinding},
+    digest,
+};
 
 /// The timeout for nodes that are contacted only to lock out former owners. It is short because the new owner
 /// waits.
@@ -28,10 +31,20 @@ pub(super) fn args<const N: usize>(args: [&str; N]) -> CommandArgs {
     args.map(str::to_owned).into()
 }
 
+/// The result of one command in a pipeline.
+pub(super) type Reply = Result<Value, DriverError>;
+
+/// Converts a reply. A missing one counts as nil.
+pub(super) fn parse_reply<T: FromRedisValue>(reply: Option<Reply>) -> Result<T, RedisFailure> {
+    redis::from_redis_value(reply.unwrap_or(Ok(Value::Nil))?)
+        .map_err(|_| RedisFailure::refused("the server's reply cannot be parsed".to_owned()))
+}
+
 /// A server's address and credentials.
 #[derive(Clone)]
 pub(super) struct RedisServer {
     info: ConnectionInfo,
+    certificates_digest: String,
     /// The other nodes that have or may receive the data, according to Sentinel or the cluster. Includes
     /// unreachable nodes.
     others: Vec<Address>,
@@ -60,8 +73,9 @@ impl RedisServer {
     pub(super) async fn find(access: &Connector, master: Option<&str>) -> Result<Self, RedisFailure> {
         let resolved = access.resolve(ChannelBinding::Unsupported).await?;
         let field = resolved.field;
+        let certificates_digest = settings::certificates_digest(&resolved);
         let info = settings::connection_info(resolved)?;
-        let server = Self { info, others: Vec::new(), field };
+        let server = Self { info, certificates_digest, others: Vec::new(), field };
         match master {
             None => Ok(server),
             Some(master) => server.resolve_by_sentinel(master).await,
@@ -108,9 +122,7 @@ impl RedisServer {
         key: &str,
     ) -> Result<Self, RedisFailure> {
         let slot: u16 = session.query(&args(["CLUSTER", "KEYSLOT", key])).await?;
-        let nodes: String = session.query(&args(["CLUSTER", "NODES"])).await?;
-        let has_tls = matches!(self.info.addr(), ConnectionAddr::TcpTls { .. });
-        let (primary, others) = locate_slot(&nodes, slot, &self.address().0, has_tls);
+        let (primary, others) = self.locate_slot(session, slot).await?;
         let primary = primary.ok_or_else(|| {
             RedisFailure::refused(format!(
                 "the server at {} reports no Redis Cluster node for slot {slot} (key {key:?}): run \
@@ -119,6 +131,36 @@ impl RedisServer {
             ))
         })?;
         Ok(Self { others, ..self.with_address(&primary) })
+    }
+
+    /// The addresses of all nodes of the cluster.
+    pub(super) async fn cluster_nodes(
+        &self,
+        session: &mut RedisSession,
+    ) -> Result<Vec<Address>, RedisFailure> {
+        let (primary, others) = self.locate_slot(session, 0).await?;
+        Ok(primary.into_iter().chain(others).collect())
+    }
+
+    async fn locate_slot(
+        &self,
+        session: &mut RedisSession,
+        slot: u16,
+    ) -> Result<(Option<Address>, Vec<Address>), RedisFailure> {
+        let nodes: String = session.query(&args(["CLUSTER", "NODES"])).await?;
+        Ok(locate_slot(&nodes, slot, &self.address().0, self.has_tls()))
+    }
+
+    fn has_tls(&self) -> bool {
+        matches!(self.info.addr(), ConnectionAddr::TcpTls { .. })
+    }
+
+    /// A digest of the address, the login and the transport, whichever Secret they come from.
+    pub(super) fn connection_digest(&self) -> String {
+        let login = self.info.redis_settings();
+        let transport = format!("{:?}", (self.address(), self.has_tls(), login.protocol()));
+        let [user, password] = [login.username(), login.password()].map(Option::unwrap_or_default);
+        digest::hash([&transport, user, password, &self.certificates_digest])
     }
 
     /// The server's host and port.
@@ -147,7 +189,7 @@ impl RedisServer {
             },
             _ => ConnectionAddr::Tcp(host.clone(), *port),
         };
-        Self { info: self.info.clone().set_addr(addr), others: Vec::new(), field: self.field }
+        Self { info: self.info.clone().set_addr(addr), others: Vec::new(), ..self.clone() }
     }
 
     /// Connects as the operator.
@@ -226,10 +268,7 @@ impl RedisSession {
     }
 
     /// Pipelines commands and returns a separate result for each.
-    pub(super) async fn pipeline(
-        &mut self,
-        commands: &[CommandArgs],
-    ) -> Result<Vec<Result<Value, DriverError>>, DriverError> {
+    pub(super) async fn pipeline(&mut self, commands: &[CommandArgs]) -> Result<Vec<Reply>, DriverError> {
         let replies: Vec<RedisResult<Value>> =
             build_pipeline(commands).ignore_errors().query_async(&mut self.connection).await?;
         Ok(replies.into_iter().map(|reply| reply.map_err(DriverError::from)).collect())
@@ -242,11 +281,12 @@ impl RedisSession {
         Ok(done.is_some())
     }
 
-    /// Blocks for a few seconds on `idle_key`, a key that is never written. Returns whether the connection is
-    /// still open and the server still has its role.
-    pub(super) async fn wait_while_primary(&mut self, idle_key: &str) -> bool {
+    /// Blocks on `idle_key`, a key that is never written, for less than [`TIMEOUT`]. Returns whether the
+    /// connection is still open and the server still has its role.
+    pub(super) async fn wait_while_primary(&mut self, idle_key: &str, duration: Duration) -> bool {
         // The wait ends early if the server becomes a replica or the slot migrates.
-        match self.try_query::<Value>(&args(["BLPOP", idle_key, "4"])).await.map_err(|error| error.cause) {
+        let wait = args(["BLPOP", idle_key, &duration.as_secs_f64().to_string()]);
+        match self.try_query::<Value>(&wait).await.map_err(|error| error.cause) {
             Ok(_) => true,
             Err(
                 Cause::Timeout
@@ -258,7 +298,7 @@ impl RedisSession {
                 | Cause::ClusterDown,
             ) => false,
             Err(_) => {
-                tokio::time::sleep(TIMEOUT).await;
+                tokio::time::sleep(duration).await;
                 true
             }
         }

@@ -8,6 +8,7 @@ use crate::{
         error::BackendError,
         resolve::{ResolvedConnection, ServerAddress, TlsPaths},
     },
+    digest,
 };
 
 const DEFAULT_PORT: u16 = 6379;
@@ -51,6 +52,13 @@ pub(super) fn connection_info(mut resolved: ResolvedConnection) -> Result<Connec
     }
     resolved.load_url_certificates(&paths)?;
     add_certificates(info, resolved)
+}
+
+/// A digest of the CA certificates and the client certificate, which the driver's settings do not expose.
+pub(super) fn certificates_digest(resolved: &ResolvedConnection) -> String {
+    let client = resolved.certificate.as_ref().map(|client| client.chain.as_slice());
+    let pems = [resolved.authorities.pem.as_deref(), client];
+    digest::hash(pems.map(|pem| String::from_utf8_lossy(pem.unwrap_or_default())).iter().map(AsRef::as_ref))
 }
 
 fn add_certificates(

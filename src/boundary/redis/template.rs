@@ -53,8 +53,8 @@ impl Template {
 
 /// The permissions of the operator's user, in `ACL SETUSER` syntax. They cover no application keys.
 pub const OPERATOR: &str = "~fencedlock:* resetchannels -@all +acl +client|kill +client|list +multi \
-    +exec +watch +unwatch +get +set +rpush +del +blpop +info +cluster|keyslot +cluster|nodes +config|get \
-    +config|rewrite +command +ping";
+    +exec +watch +unwatch +get +mget +set +rpush +del +blpop +info +cluster|keyslot +cluster|nodes \
+    +config|get +config|rewrite +command +ping";
 
 /// The permissions of the operator's user on a Sentinel that requires a login.
 pub(super) const SENTINEL_OPERATOR: &str =

@@ -1,0 +1,126 @@
+//! Reads what a poll compares, for any number of boundaries on one primary.
+
+use std::{collections::BTreeSet, slice, sync::Arc};
+
+use redis::Value;
+
+use super::{
+    activate::FenceState,
+    cluster::Address,
+    error::RedisFailure,
+    names::{RedisNames, is_managed},
+    server::{RedisServer, RedisSession, Reply, args, parse_reply},
+};
+
+/// The rules of all users except owners and canaries, by name.
+pub(super) type OtherUsers = Arc<[(String, Value)]>;
+
+/// The state that is the same for all boundaries on a primary.
+#[derive(Clone)]
+pub(super) struct ServerState {
+    pub(super) identity: String,
+    /// The connected replicas, or all nodes of the cluster.
+    pub(super) nodes: BTreeSet<Address>,
+    pub(super) other_users: OtherUsers,
+}
+
+/// The result of one poll for one boundary.
+pub(super) struct Snapshot {
+    pub(super) server: ServerState,
+    pub(super) fence: FenceState,
+}
+
+/// How to read the keys of the fences.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyRead {
+    /// One `MGET`. It fails as a whole, and cannot span the slots of a cluster.
+    Together,
+    /// A pipeline with a `GET` for each key.
+    Separately,
+}
+
+/// Reads the snapshot of one boundary.
+pub(super) async fn read_one(
+    server: &RedisServer,
+    session: &mut RedisSession,
+    names: &RedisNames,
+) -> Result<Snapshot, RedisFailure> {
+    let (server, mut fences) = read(server, session, slice::from_ref(names), KeyRead::Separately).await?;
+    Ok(Snapshot { server, fence: fences.remove(0)? })
+}
+
+/// Reads the server's state, and the fence of each lock. A fence that cannot be read affects no other.
+pub(super) async fn read(
+    server: &RedisServer,
+    session: &mut RedisSession,
+    locks: &[RedisNames],
+    key_read: KeyRead,
+) -> Result<(ServerState, Vec<Result<FenceState, RedisFailure>>), RedisFailure> {
+    let topology = session.topology().await?;
+    let keys = locks.iter().flat_map(RedisNames::fence_keys).collect();
+    let (values, users) = read_keys_and_users(session, keys, key_read).await?;
+    let mut values = values.into_iter();
+    let mut fences: Vec<_> =
+        locks.iter().map(|names| FenceState::parse(names, &topology.run_id, &mut values, &users)).collect();
+    let nodes = if topology.is_in_cluster {
+        forget_keyless_owners(session, fences.iter_mut().flatten()).await?;
+        server.cluster_nodes(session).await?
+    } else {
+        topology.replicas
+    };
+    let state = ServerState {
+        identity: topology.identity,
+        nodes: nodes.into_iter().collect(),
+        other_users: read_other_users(session, users).await?,
+    };
+    Ok((state, fences))
+}
+
+/// Uses one pipeline, because an activation between the two reads looks like a missing owner.
+async fn read_keys_and_users(
+    session: &mut RedisSession,
+    keys: Vec<String>,
+    key_read: KeyRead,
+) -> Result<(Vec<Reply>, Vec<String>), RedisFailure> {
+    let mut commands = match key_read {
+        KeyRead::Together => vec![[args(["MGET"]), keys].concat()],
+        KeyRead::Separately => keys.iter().map(|key| args(["GET", key])).collect(),
+    };
+    commands.push(args(["ACL", "USERS"]));
+    let mut replies = session.pipeline(&commands).await?;
+    let users = parse_reply(replies.pop())?;
+    if key_read == KeyRead::Together {
+        replies = parse_reply::<Vec<Value>>(replies.pop())?.into_iter().map(Ok).collect();
+    }
+    Ok((replies, users))
+}
+
+async fn forget_keyless_owners(
+    session: &mut RedisSession,
+    fences: impl Iterator<Item = &mut FenceState>,
+) -> Result<(), RedisFailure> {
+    let (users, fences): (Vec<_>, Vec<_>) =
+        fences.filter_map(|fence| Some((fence.users.get(&fence.epoch)?.clone(), fence))).unzip();
+    for (fence, rules) in fences.into_iter().zip(read_rules(session, &users).await?) {
+        fence.forget_keyless_owner(&rules);
+    }
+    Ok(())
+}
+
+async fn read_other_users(
+    session: &mut RedisSession,
+    mut users: Vec<String>,
+) -> Result<OtherUsers, RedisFailure> {
+    users.retain(|user| !is_managed(user));
+    let rules = read_rules(session, &users).await?;
+    Ok(users.into_iter().zip(rules).collect())
+}
+
+async fn read_rules(session: &mut RedisSession, users: &[String]) -> Result<Vec<Value>, RedisFailure> {
+    // The driver rejects an empty pipeline.
+    if users.is_empty() {
+        return Ok(Vec::new());
+    }
+    let commands: Vec<_> = users.iter().map(|user| args(["ACL", "GETUSER", user])).collect();
+    Ok(session.pipeline(&commands).await?.into_iter().collect::<Result<_, _>>()?)
+}
