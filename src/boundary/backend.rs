@@ -109,6 +109,19 @@ pub enum Change {
 /// Callback for changes that a backend detects.
 pub type ChangeCallback = Arc<dyn Fn(Change) + Send + Sync>;
 
+/// Whether an examination may wait for other work in its store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Urgency {
+    /// It is due by its schedule.
+    Routine,
+    /// It follows a detected change, repairs the guard, or is a drill.
+    Urgent,
+}
+
+/// An examination that has had its turn in a queue, and has not started yet.
+pub type QueuedReport<'a> = BoxFuture<'a, Result<Report, ExamineError>>;
+
 /// The operator's interface to one write boundary. Every call is idempotent; the caller applies the timeout.
 pub trait Backend: Send + Sync + fmt::Debug {
     /// Reads the fence. Changes nothing.
@@ -132,10 +145,19 @@ pub trait Backend: Send + Sync + fmt::Debug {
     fn examine<'a>(&'a self, request: &'a ExamineRequest)
     -> BoxFuture<'a, Result<Examination, BackendError>>;
 
-    /// Examines the boundary like [`Backend::examine`], with the complete result. The operator calls this
-    /// method.
+    /// Examines the boundary like [`Backend::examine`], with the complete result.
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
         Box::pin(async move { Ok(self.examine(request).await?.into()) })
+    }
+
+    /// Waits until the store has capacity for an examination, and returns [`Backend::report`] unstarted. The
+    /// operator calls this method, and applies its timeout only to the examination.
+    fn queue_report<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        _urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedReport<'a>> {
+        Box::pin(std::future::ready(self.report(request)))
     }
 
     /// Returns a future that reports changes while it is polled. `None` if the receiver has no change

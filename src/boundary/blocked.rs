@@ -12,6 +12,11 @@ use crate::epoch::Epoch;
 /// The start times of blocked activations, by fence and epoch.
 pub type BlockedActivations = Arc<Mutex<HashMap<(String, Epoch), Instant>>>;
 
+/// Whether the last attempt to move `fence` to `epoch` was blocked.
+pub(super) fn is_blocked(blocked: &BlockedActivations, fence: String, epoch: Epoch) -> bool {
+    blocked.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&(fence, epoch))
+}
+
 /// Runs one attempt to move `fence` to `epoch`, passing it the start time of the first attempt. Any result
 /// other than `Blocked` resets that time.
 pub(super) async fn track<F: Future<Output = Result<Activation, BackendError>>>(

@@ -29,7 +29,7 @@ use crate::{
 pub struct BuiltInBackends {
     client: Client,
     blocked_activations: postgres::BlockedActivations,
-    connections: postgres::SharedConnections,
+    databases: postgres::Databases,
     kubernetes: kubernetes::KubernetesState,
     accounts: SharedAccountState,
     redis: Arc<redis::SharedState>,
@@ -42,7 +42,7 @@ impl BuiltInBackends {
         Self {
             client,
             blocked_activations: Arc::default(),
-            connections: postgres::SharedConnections::default(),
+            databases: postgres::Databases::default(),
             kubernetes: kubernetes::KubernetesState::default(),
             accounts: SharedAccountState::default(),
             redis: Arc::default(),
@@ -69,6 +69,15 @@ impl BuiltInBackends {
     fn access(&self, namespace: &str, connection: &Connection, field: &'static str) -> ConnectionSource {
         let key = connection.secret_key_ref.clone();
         ConnectionSource::Secret { client: self.client.clone(), namespace: namespace.to_owned(), key, field }
+    }
+
+    fn database(
+        &self,
+        boundary: &WriteBoundary,
+        namespace: &str,
+        access: ConnectionSource,
+    ) -> Arc<postgres::Database> {
+        self.databases.get(namespace, &Connector::from(access).with_spec(boundary.spec.connection.as_ref()))
     }
 
     fn mysql(&self, boundary: &WriteBoundary) -> Option<mysql::MySql> {
@@ -139,12 +148,12 @@ impl Backends for BuiltInBackends {
             generation: boundary.metadata.generation.unwrap_or_default(),
         };
         let access = self.access(&namespace, &spec.connection, "spec.postgres.connection.secretKeyRef");
+        let database = self.database(boundary, &namespace, access.clone());
         if let Some(declared) = spec.conditional_update.clone() {
             let writes = boundary.spec.writes_per_epoch.unwrap_or(WritesPerEpoch::Many);
             return Some(Arc::new(
                 postgres::Conditional::new(access, boundary_ref, spec.clone(), declared, writes)
-                    .with_connection_spec(connection)
-                    .with_connections(&self.connections),
+                    .with_database(database),
             ));
         }
         let mut guarded = postgres::Postgres::new(
@@ -157,7 +166,7 @@ impl Backends for BuiltInBackends {
         if let Some(lock) = lock {
             guarded = guarded.with_database_epochs(lock.spec.has_database_epochs());
         }
-        Some(Arc::new(guarded.with_connection_spec(connection).with_connections(&self.connections)))
+        Some(Arc::new(guarded.with_database(database)))
     }
 
     fn permission_reader(
@@ -171,13 +180,22 @@ impl Backends for BuiltInBackends {
                 let spec = boundary.spec.postgres.clone()?;
                 let access =
                     self.access(&namespace, &spec.connection, "spec.postgres.connection.secretKeyRef");
-                let access = Connector::from(access).with_spec(boundary.spec.connection.as_ref());
+                let database = self.database(boundary, &namespace, access);
                 let store_id = boundary.spec.store_id(&spec.connection);
                 let trigger =
                     postgres::trigger(&namespace, &boundary.name_any(), &boundary.spec.lock_ref.name);
                 let read = |_| {
-                    async move { postgres::coverage::read(&access, &namespace, &store_id, &spec).await }
-                        .boxed()
+                    let requested = tokio::time::Instant::now();
+                    async move {
+                        postgres::coverage::read(
+                            &database,
+                            requested,
+                            (&namespace, &store_id),
+                            &spec.writer_roles,
+                        )
+                        .await
+                    }
+                    .boxed()
                 };
                 Some(PermissionReader {
                     guard_ids: vec![GuardId::trigger(&trigger)],

@@ -9,7 +9,6 @@ mod backend;
 mod blocked;
 mod built_in;
 pub(crate) mod catalogue;
-mod connection_cache;
 mod error;
 pub(crate) mod fence;
 pub mod kubernetes;
@@ -21,10 +20,12 @@ mod permissions;
 pub mod postgres;
 pub mod proof;
 mod public_roots;
+mod recent;
 pub mod redis;
 mod report;
 mod resolve;
 mod service_account;
+mod weak_map;
 pub(crate) mod worker;
 pub(crate) mod worker_command;
 mod write_access;
@@ -32,7 +33,8 @@ mod write_access;
 pub use crate::api::kinds::is_built_in;
 pub(crate) use access::Connector;
 pub use backend::{
-    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation,
+    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, QueuedReport,
+    Urgency,
 };
 pub use built_in::BuiltInBackends;
 pub use error::BackendError;

@@ -9,11 +9,13 @@ use fencedlock::{
     epoch::Epoch,
 };
 use futures::future::join_all;
+use serde_json::json;
 use tokio::{sync::mpsc, task::JoinSet};
 
 use crate::{
     common::TIMEOUT,
     conditional::{App, HELD},
+    shared::world::World,
     support::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
 };
 
@@ -109,23 +111,31 @@ async fn a_refused_audit_a_missing_table_or_a_rejected_login_voids_the_proof() {
 }
 
 /// A running catalogue check.
-struct Follower {
+pub struct Follower {
     changes: mpsc::UnboundedReceiver<Change>,
     _task: JoinSet<()>,
 }
 
+/// Calls `before`, and returns its result after the next check has begun and ended.
+async fn next_check<T>(db: &Db, before: impl FnOnce() -> T) -> T {
+    db.until_disconnected(&db.operator).await;
+    // The check waits at this lock, which shows that it has begun.
+    let blocker = db.session("postgres").await;
+    let waiting = format!(
+        "select count(*) > 0 from pg_stat_activity where usename = '{}' and wait_event_type = 'Lock'",
+        db.operator
+    );
+    text(&db.admin, &waiting).await;
+    blocker.batch_execute("begin; lock table pg_inherits").await.unwrap();
+    let result = before();
+    until(&db.admin, &waiting, "t").await;
+    blocker.batch_execute("rollback").await.unwrap();
+    db.until_disconnected(&db.operator).await;
+    result
+}
+
 impl Follower {
-    /// Returns after the first check.
-    async fn start(db: &Db, boundary: &dyn Backend) -> Self {
-        db.until_disconnected(&db.operator).await;
-        // The first check waits at this lock, which shows that it has begun.
-        let blocker = db.session("postgres").await;
-        let waiting = format!(
-            "select count(*) > 0 from pg_stat_activity where usename = '{}' and wait_event_type = 'Lock'",
-            db.operator
-        );
-        text(&db.admin, &waiting).await;
-        blocker.batch_execute("begin; lock table pg_inherits").await.unwrap();
+    pub fn new(boundary: &dyn Backend) -> Self {
         let (sender, changes) = mpsc::unbounded_channel();
         let mut task = JoinSet::new();
         task.spawn(
@@ -133,13 +143,25 @@ impl Follower {
                 .follow(Arc::new(move |change| _ = sender.send(change)))
                 .expect("the backend follows changes"),
         );
-        until(&db.admin, &waiting, "t").await;
-        blocker.batch_execute("rollback").await.unwrap();
-        db.until_disconnected(&db.operator).await;
         Self { changes, _task: task }
     }
 
-    async fn expect_change(&mut self, what: &str) {
+    /// Returns after the first check.
+    async fn start(db: &Db, boundary: &dyn Backend) -> Self {
+        next_check(db, || Self::new(boundary)).await
+    }
+
+    /// Returns after the second check, from which on a snapshot is taken only if the marker has changed.
+    pub async fn settled(db: &Db, boundary: &dyn Backend) -> Self {
+        let follower = Self::start(db, boundary).await;
+        next_check(db, || follower).await
+    }
+
+    pub fn is_quiet(&self) -> bool {
+        self.changes.is_empty()
+    }
+
+    pub async fn expect_change(&mut self, what: &str) {
         assert_eq!(
             tokio::time::timeout(TIMEOUT, self.changes.recv()).await,
             Ok(Some(Change::Guard)),
@@ -155,7 +177,7 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
         db.create_table("next", "(like t including all)").await;
         let boundary = db.boundary(mode);
         activate(&boundary, 1, "a").await;
-        let mut follower = Follower::start(&db, &boundary).await;
+        let mut follower = Follower::settled(&db, &boundary).await;
         assert!(follower.changes.is_empty(), "{change}: an intact guard needs no examination");
         db.admin.batch_execute(change).await.unwrap();
         follower.expect_change(change).await;
@@ -199,7 +221,7 @@ async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check(
 async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     let swap = async {
         let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
-        let mut follower = Follower::start(&app.db, &app.boundary(HELD, WritesPerEpoch::Many)).await;
+        let mut follower = Follower::settled(&app.db, &app.boundary(HELD, WritesPerEpoch::Many)).await;
         follower.expect_change("the start").await;
         app.db
             .admin
@@ -210,7 +232,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     };
     let login = async {
         let db = Db::new().await;
-        let mut follower = Follower::start(&db, &db.fenced(1, "a").await).await;
+        let mut follower = Follower::settled(&db, &db.fenced(1, "a").await).await;
         db.admin.batch_execute(&format!("alter role {} password 'other'", db.operator)).await.unwrap();
         follower.expect_change("the rejected login").await;
     };
@@ -228,7 +250,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
         let take = async |token: u64| {
             sqlstate(&worker, &format!("select fencedlock.take('team/writer', 0, {token}, 'a')")).await
         };
-        let mut follower = Follower::start(&db, &boundary).await;
+        let mut follower = Follower::settled(&db, &boundary).await;
         follower.expect_change("the start").await;
         assert_eq!(
             [take(50).await, take(1).await, take(1 << 41).await, take(1 << 60).await],
@@ -240,7 +262,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
     };
     let restore = async {
         let db = Db::new().await;
-        let mut follower = Follower::start(&db, &db.fenced(5, "a").await).await;
+        let mut follower = Follower::settled(&db, &db.fenced(5, "a").await).await;
         let base = text(
             &db.admin,
             "select 'fencedlock.' || substr(tgname, 12) from pg_trigger where tgrelid = 't'::regclass",
@@ -252,7 +274,27 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
             .unwrap();
         follower.expect_change("the lower epoch").await;
     };
-    futures::join!(swap, login, takes, restore);
+    let changed = async |(prepare, change): (&str, &str)| {
+        let mut world = World::with_keys().await;
+        world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
+        world.admin(prepare).await;
+        let mut follower = Follower::settled(&world.db, &world.boundary()).await;
+        follower.expect_change("the start").await;
+        assert!(follower.is_quiet(), "{change}");
+        world.admin(change).await;
+        follower.expect_change(change).await;
+    };
+    let others = [
+        ("", "delete from BASE_fence"),
+        ("", "update BASE_fence set nonce = 'other'"),
+        ("", "alter function BASE_guard() security invoker"),
+        ("", "alter sequence BASE_epoch cache 20"),
+        ("", "alter table BASE_keys set unlogged"),
+        ("", "alter table t rename id to other"),
+        ("", "grant WEB to APP"),
+        ("create role APP_member in role APP, WEB", "alter role APP_member login"),
+    ];
+    futures::join!(swap, login, takes, restore, join_all(others.map(changed)));
 }
 
 #[tokio::test]
@@ -327,7 +369,7 @@ async fn an_unreadable_counter_is_not_zero() {
 async fn the_catalogue_check_reports_a_restarted_server() {
     let server = Server::start("restarted", &[]);
     let db = Db::on(&server).await;
-    let mut follower = Follower::start(&db, &db.fenced(1, "a").await).await;
+    let mut follower = Follower::settled(&db, &db.fenced(1, "a").await).await;
     assert!(follower.changes.is_empty());
     server.command("crash");
     follower.expect_change("the restart").await;

@@ -7,7 +7,7 @@ use fencedlock::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-const TAKE_LOCK: &str = "perform from @schema@.@fence@ where false for key share;";
+pub const TAKE_LOCK: &str = "perform from @schema@.@fence@ where false for key share;";
 const CLAIM: &str = "hashtextextended(claims, 0) = pg_sequence_last_value(@claim_oid@)";
 const SAME_EPOCH: &str = "starts_with(claims, @prefix@ || pg_sequence_last_value(@epoch_oid@) || '@')";
 const NOT_OWNER: &str = "raise exception using errcode = 'FL002'";

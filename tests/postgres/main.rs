@@ -22,6 +22,7 @@ mod conditional;
 mod defects;
 mod documented;
 mod errors;
+mod fleet;
 mod guard;
 mod installation;
 mod ledger;

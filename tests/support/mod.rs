@@ -3,6 +3,7 @@
 #![allow(dead_code, unused_imports, reason = "each binary uses only some of the helpers")]
 
 mod port;
+pub mod proxy;
 mod wait;
 
 pub use port::reserve_port;

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio_postgres::{IsolationLevel, Transaction, error::SqlState};
+use tokio_postgres::{IsolationLevel, Transaction, error::SqlState, types::Type};
 
 use super::{
     guard,
@@ -61,7 +61,7 @@ pub(super) async fn activate(
         return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
     }
     // A later owner may have got the fence during the wait. Its transactions must not be terminated.
-    match guard::read_record(&session.client, names).await? {
+    match guard::read_record(session.reader(), names).await? {
         // With keys, every owner is a former one until this floor has been applied.
         Some(record) if record.keys.is_some() && !record.has_applied_floor(epoch) => {}
         Some(record) if record.keys.is_some() && holder.is_none() => return Ok(Activation::Unchanged),
@@ -86,7 +86,7 @@ pub(super) async fn activate(
 /// but unreplicated if its wait was cancelled or the server restarted.
 pub(super) async fn ensure_replicated(session: &mut Session) -> Result<(), BackendError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
-    if !session.query_one(&format!("select {IS_SYNCHRONOUS}"), &[]).await?.get::<_, bool>(0) {
+    if !session.prepared_one(&format!("select {IS_SYNCHRONOUS}"), &[]).await?.get::<_, bool>(0) {
         return Ok(());
     }
     let warned = Arc::clone(&session.warned);
@@ -137,11 +137,13 @@ async fn attempt(
     let call =
         format!("select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous", names.object("activate"));
     let number = i64::try_from(epoch.get()).unwrap_or(i64::MAX);
-    let (outcome, is_synchronous): (String, bool) =
-        match transaction.query_one(&call, &[&number, &holder.map_or("", Holder::as_str)]).await {
-            Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
-            outcome => outcome.map(|row| (row.get("outcome"), row.get("is_synchronous"))).map_err(sql)?,
-        };
+    let (outcome, is_synchronous): (String, bool) = match transaction
+        .query_typed_one(&call, &[(&number, Type::INT8), (&holder.map_or("", Holder::as_str), Type::TEXT)])
+        .await
+    {
+        Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
+        outcome => outcome.map(|row| (row.get("outcome"), row.get("is_synchronous"))).map_err(sql)?,
+    };
     if is_synchronous {
         if outcome == "unchanged" {
             // The client issues this write, so that it also covers guards of earlier versions.
@@ -158,7 +160,7 @@ async fn attempt(
         "unchanged" => Activation::Unchanged,
         _ => {
             let current =
-                guard::read_record(&session.client, names).await?.and_then(|record| record.fence(names));
+                guard::read_record(session.reader(), names).await?.and_then(|record| record.fence(names));
             Activation::Superseded(current.ok_or_else(|| {
                 BackendError::Refused("the activation was superseded, but the fence is empty".into())
             })?)

@@ -59,28 +59,51 @@ pub(super) fn role_privilege(row: &Row) -> RolePrivilege {
     }
 }
 
-/// Returns the query for the privileges that bypass a guard on this server's version.
-async fn bypassing_privileges(session: &Session) -> Result<String, BackendError> {
-    let version: i32 =
-        session.query_one("select current_setting('server_version_num')::int", &[]).await?.get(0);
-    let parts = [
-        (0, include_str!("queries/bypass/privileges.sql")),
-        (150_000, include_str!("queries/bypass/privileges_15.sql")),
-        (160_000, include_str!("queries/bypass/privileges_16.sql")),
-    ];
-    Ok(parts.into_iter().filter(|(since, _)| version >= *since).map(|(_, sql)| sql).collect())
+/// The results of the audit's queries that are the same for every boundary, and scan large catalogues.
+pub(super) struct DatabaseFacts {
+    /// The query for the privileges that bypass a guard on this server's version.
+    bypassing_privileges: String,
+    /// The SECURITY DEFINER functions, except those of the system and of guards.
+    definers: Vec<Oid>,
+    session_defaults: Vec<Row>,
+    trusted_roles: Vec<String>,
+}
+
+impl DatabaseFacts {
+    pub(super) async fn read(session: &Session) -> Result<Self, BackendError> {
+        let row = session.prepared_one(include_str!("queries/bypass/database_facts.sql"), &[&SCHEMA]).await?;
+        let version: i32 = row.get("version");
+        let parts = [
+            (0, include_str!("queries/bypass/privileges.sql")),
+            (150_000, include_str!("queries/bypass/privileges_15.sql")),
+            (160_000, include_str!("queries/bypass/privileges_16.sql")),
+        ];
+        Ok(Self {
+            bypassing_privileges: parts
+                .into_iter()
+                .filter(|(since, _)| version >= *since)
+                .map(|(_, sql)| sql)
+                .collect(),
+            definers: row.get("definers"),
+            session_defaults: session
+                .prepared(include_str!("queries/bypass/session_defaults.sql"), &[])
+                .await?,
+            trusted_roles: row.get("trusted_roles"),
+        })
+    }
 }
 
 /// Reads privileges and indirect write paths. `write_grants` is a query like `privileges.sql` that adds roles
 /// whose SECURITY DEFINER functions are bypasses.
 pub(super) async fn read(
     session: &Session,
+    facts: &DatabaseFacts,
     template: &GuardTemplate,
     spec: &PostgresBoundary,
     installed: &InstalledGuard,
     write_grants: Option<&str>,
 ) -> Result<WriteAccess, BackendError> {
-    let bypassing = bypassing_privileges(session).await?;
+    let bypassing = &facts.bypassing_privileges;
     let tables: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let names = &template.names;
     let fence: Vec<_> = ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen"]
@@ -94,22 +117,22 @@ pub(super) async fn read(
     check_roles(session, "sharedWith", &spec.shared_with).await?;
     let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
 
-    let sql = privilege_query(include_str!("queries/bypass/privileged_roles.sql"), &bypassing);
-    let rows = session.query(&sql, &[&tables, &SCHEMA, &fence, &functions, writers, &takes]).await?;
+    let sql = privilege_query(include_str!("queries/bypass/privileged_roles.sql"), bypassing);
+    let rows = session.prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, writers, &takes]).await?;
     let privileges = rows.iter().map(role_privilege).collect();
 
     let of_definers = match write_grants {
         Some(write_grants) => format!("{bypassing} union all {write_grants}"),
-        None => bypassing,
+        None => bypassing.clone(),
     };
     let mut indirect_writes =
-        security_definers(session, &of_definers, (&tables, &fence, &functions), spec).await?;
+        security_definers(session, &facts.definers, &of_definers, (&tables, &fence, &functions), spec)
+            .await?;
     indirect_writes.extend(unchecked_writes(session, &tables).await?);
-    indirect_writes.extend(session_defaults(session, names.lock.as_str(), writers).await?);
+    indirect_writes.extend(session_defaults(facts, &names.claim_prefix(), writers));
     indirect_writes.extend(unguarded_parents(session, installed, writers).await?);
     indirect_writes.extend(foreign_partitions(installed));
-    let sql = "select rolname::text from pg_roles where oid = 10 or rolname in (session_user, current_user)";
-    let trusted_roles = session.query(sql, &[]).await?.iter().map(|row| row.get("rolname")).collect();
+    let trusted_roles = facts.trusted_roles.iter().cloned().collect();
     Ok(WriteAccess { privileges, indirect_writes, trusted_roles })
 }
 
@@ -125,7 +148,7 @@ async fn check_roles(session: &Session, field: &str, roles: &[String]) -> Result
         return Ok(());
     }
     let sql = include_str!("queries/bypass/writer_roles.sql");
-    for row in session.query(sql, &[&roles]).await? {
+    for row in session.prepared(sql, &[&roles]).await? {
         let name: String = row.get("name");
         let position: i64 = row.get("ordinal");
         let is_missing: bool = row.get("is_missing");
@@ -149,12 +172,18 @@ async fn check_roles(session: &Session, field: &str, roles: &[String]) -> Result
 /// Finds functions that run as a role which can bypass the guard, except those in `exemptFunctions`.
 async fn security_definers(
     session: &Session,
+    definers: &[Oid],
     privileges: &str,
     (tables, fence, functions): (&[Oid], &[String], &[String]),
     spec: &PostgresBoundary,
 ) -> Result<Vec<IndirectWrite>, BackendError> {
+    if definers.is_empty() {
+        return Ok(Vec::new());
+    }
     let sql = privilege_query(include_str!("queries/bypass/security_definers.sql"), privileges);
-    let rows = session.query(&sql, &[&tables, &SCHEMA, &fence, &functions, &spec.writer_roles]).await?;
+    let rows = session
+        .prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, &spec.writer_roles, &definers])
+        .await?;
     let is_exempt = |signature: &str| spec.exempt_functions.iter().any(|exempt| exempt.function == signature);
     Ok(rows
         .iter()
@@ -181,7 +210,7 @@ async fn security_definers(
 /// Writes that fire no statement trigger, or that a rule redirects.
 async fn unchecked_writes(session: &Session, tables: &[Oid]) -> Result<Vec<IndirectWrite>, BackendError> {
     let sql = include_str!("queries/bypass/unchecked_writes.sql");
-    let rows = session.query(sql, &[&tables]).await?;
+    let rows = session.prepared(sql, &[&tables]).await?;
     Ok(rows
         .iter()
         .map(|row| IndirectWrite { text: row.get("message"), runs_as: None, by_writer: true })
@@ -189,16 +218,11 @@ async fn unchecked_writes(session: &Session, tables: &[Oid]) -> Result<Vec<Indir
 }
 
 /// Finds settings that bypass the guard: a default claim for every session of a role, or a replication role.
-async fn session_defaults(
-    session: &Session,
-    lock: &str,
-    writers: &[String],
-) -> Result<Vec<IndirectWrite>, BackendError> {
-    let sql = include_str!("queries/bypass/session_defaults.sql");
-    let prefix = format!("{lock}=");
-    let rows = session.query(sql, &[&prefix]).await?;
-    Ok(rows
+fn session_defaults(facts: &DatabaseFacts, claim_prefix: &str, writers: &[String]) -> Vec<IndirectWrite> {
+    facts
+        .session_defaults
         .iter()
+        .filter(|row| row.get("concerns_every_lock") || row.get::<_, &str>("text").contains(claim_prefix))
         .map(|row| {
             let scope: String = row.get("scope");
             let role: Option<String> = row.get("role");
@@ -213,7 +237,7 @@ async fn session_defaults(
                 by_writer,
             }
         })
-        .collect())
+        .collect()
 }
 
 /// Partitions on other servers.
@@ -251,7 +275,7 @@ pub(super) async fn unguarded_partitions(
         return Ok(Vec::new());
     }
     let sql = role_query(include_str!("queries/bypass/direct_writers.sql"));
-    let rows = session.query(&sql, &[&unguarded, &writers, &template.operator]).await?;
+    let rows = session.prepared(&sql, &[&unguarded, &writers, &template.operator]).await?;
     Ok(rows
         .iter()
         .map(|row| {
@@ -287,7 +311,7 @@ async fn unguarded_parents(
 ) -> Result<Vec<IndirectWrite>, BackendError> {
     let guarded: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let sql = include_str!("queries/bypass/unguarded_parents.sql");
-    let rows = session.query(sql, &[&guarded, &writers]).await?;
+    let rows = session.prepared(sql, &[&guarded, &writers]).await?;
     Ok(rows
         .iter()
         .map(|row| {

@@ -8,7 +8,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::{
     catch::{self, CaughtError},
     names::SCHEMA,
-    session::Session,
+    session::{Session, sql_error},
     takes,
     template::{Epochs, GuardTemplate},
 };
@@ -37,7 +37,7 @@ pub(super) struct PostgresCanary<'a> {
     /// The role for probe writes; `None` uses the operator's role.
     pub(super) writer: Option<&'a str>,
     /// The session for activations, resets and reads.
-    pub(super) control: Session,
+    pub(super) control: &'a Session,
     /// The session for probe writes.
     pub(super) writing: Session,
     /// The session that stays open across an activation and runs the racing transaction.
@@ -50,7 +50,7 @@ impl<'a> PostgresCanary<'a> {
     pub(super) fn new(
         template: &GuardTemplate,
         writer: Option<&'a str>,
-        control: Session,
+        control: &'a Session,
         writing: Session,
         held_open: Session,
     ) -> Self {
@@ -79,7 +79,7 @@ impl<'a> PostgresCanary<'a> {
             Epochs::Operator => {}
             Epochs::Tokens => {
                 self.reset().await?;
-                answers.extend(takes::on_canary(&self.control, &self.template, self.writer).await?);
+                answers.extend(takes::on_canary(self.control, &self.template, self.writer).await?);
             }
             Epochs::Database => self.probe_keys(answers).await?,
         }
@@ -195,7 +195,7 @@ impl<'a> PostgresCanary<'a> {
 
     async fn read_marker(&self) -> Result<Option<String>, BackendError> {
         let sql = format!("select marker from {} where id = 1", self.template.names.object("thing"));
-        let row = self.control.query_opt(&sql, &[]).await?;
+        let row = self.control.client.query_typed_opt(&sql, &[]).await.map_err(|error| sql_error(&error))?;
         Ok(row.map(|row| row.get(0)))
     }
 
@@ -272,7 +272,7 @@ impl<'a> PostgresCanary<'a> {
         let pid = async |session: &Session| {
             session.query_one("select pg_backend_pid()", &[]).await.map(|row| row.get::<_, i32>(0))
         };
-        let (waiting, holding) = (pid(&self.control).await?, pid(&self.held_open).await?);
+        let (waiting, holding) = (pid(self.control).await?, pid(&self.held_open).await?);
         Ok(async move {
             let started = Instant::now();
             while started.elapsed() < LOCK_WAIT_TIMEOUT {

@@ -1,36 +1,56 @@
 //! Reads which tables the writer roles of a boundary may write.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
 use tokio_postgres::Row;
 
-use super::names::SCHEMA;
+use super::{database::Database, names::SCHEMA, session::Session};
 use crate::{
-    api::PostgresBoundary,
-    boundary::{access::Connector, error::BackendError},
+    boundary::{error::BackendError, report::ExamineError},
     verdict::coverage::{GuardId, Permissions, Target, Writable},
 };
 
-/// Reads the privileges of `writerRoles` from the catalogue of the boundary's database.
+/// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
+const BATCH_TIME: Duration = Duration::from_secs(1);
+
+/// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
+/// the time of the request.
 pub(crate) async fn read(
-    access: &Connector,
+    database: &Database,
+    requested: Instant,
+    (namespace, store_id): (&str, &str),
+    roles: &[String],
+) -> Result<Permissions, BackendError> {
+    drop(tokio::time::timeout_at(requested + BATCH_TIME, database.examinations.pass()).await);
+    let read = async {
+        let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let permissions = query(&session, namespace, store_id, roles).await?;
+        database.pool.release(session);
+        Ok(permissions)
+    };
+    database.permissions.get((store_id.to_owned(), roles.to_vec()), requested, read).await
+}
+
+async fn query(
+    session: &Session,
     namespace: &str,
     store_id: &str,
-    spec: &PostgresBoundary,
+    roles: &[String],
 ) -> Result<Permissions, BackendError> {
-    let session = access.connection_config().await?.connect().await?;
-    let roles = &spec.writer_roles;
     let context = "select current_database()::text as database, $1 <@ array(select rolname::text from \
                    pg_roles) as roles_exist";
-    let context = session.query_one(context, &[roles]).await?;
+    let context = session.prepared_one(context, &[&roles]).await?;
     let writable = if roles.is_empty() || !context.get::<_, bool>("roles_exist") {
         Err("spec.postgres.writerRoles is empty or names a role that does not exist: list the roles that \
              the workers use"
             .to_owned())
     } else {
-        let rows = session.query(include_str!("queries/writable.sql"), &[roles, &SCHEMA]).await?;
+        let rows = session.prepared(include_str!("queries/writable.sql"), &[&roles, &SCHEMA]).await?;
         Ok(rows.iter().map(|row| writable(row, namespace, store_id)).collect())
     };
     let scope = format!("PostgreSQL database {:?}", context.get::<_, &str>("database"));
-    Ok(Permissions { scope, writers: roles.clone(), writable, exempt: Vec::new() })
+    Ok(Permissions { scope, writers: roles.to_vec(), writable, exempt: Vec::new() })
 }
 
 fn writable(row: &Row, namespace: &str, store_id: &str) -> Writable {

@@ -2,11 +2,11 @@
 //! makes the changes.
 
 use postgres_protocol::escape::escape_literal;
-use tokio_postgres::{GenericClient, types::Oid};
+use tokio_postgres::types::Oid;
 
 use super::{
     names::{FUNCTIONS, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
-    session::sql_error,
+    session::{Reader, sql_error},
     tables::{self, GuardedTable, KeyCheck, MissingTable},
     template::{Epochs, GuardTemplate, OPTIONAL_FUNCTIONS},
 };
@@ -334,6 +334,11 @@ impl InstalledGuard {
         tables
     }
 
+    /// Whether the guard and its canary are both exactly what the template renders.
+    pub(super) fn is_as_rendered(&self, template: &GuardTemplate) -> bool {
+        self.has_canary && self.hash(template) == Some(template.expected_hash())
+    }
+
     /// Whether a table, partition or child has no intact trigger.
     pub(super) fn lacks_trigger(&self) -> bool {
         self.tables.iter().any(GuardedTable::needs_trigger)
@@ -365,19 +370,19 @@ impl InstalledGuard {
 
 /// Reads the installed guard and its canary. Read-only.
 pub(super) async fn read(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<InstalledGuard, BackendError> {
-    let installed = read_without_canary(client, template).await?;
+    let installed = read_without_canary(reader, template).await?;
     let canary = template.for_canary();
-    let (canary_tables, missing) = tables::read(client, &canary).await?;
+    let (canary_tables, missing) = tables::read(reader, &canary).await?;
     // In earlier versions, a guard and its canary have the same hash.
     let is_current = installed.hash(template) == Some(template.expected_hash());
     let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash(template) };
-    let is_same = expected.is_some() && installed_hash(client, &canary).await? == expected;
+    let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
     // A table that was renamed keeps its guard until the declaration is corrected.
     let undeclared = if installed.missing.is_empty() {
-        tables::undeclared(client, template, &installed.tables).await?
+        tables::undeclared(reader, template, &installed.tables).await?
     } else {
         Vec::new()
     };
@@ -390,47 +395,42 @@ pub(super) async fn read(
 
 /// Reads the guard of the declared tables, and reports the canary as absent. Takes no lock on these tables.
 pub(super) async fn read_without_canary(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<InstalledGuard, BackendError> {
     let ((tables, missing), bodies, record) = futures::try_join!(
-        tables::read(client, template),
-        read_bodies(client, template),
-        read_record(client, &template.names)
+        tables::read(reader, template),
+        read_bodies(reader, template),
+        read_record(reader, &template.names)
     )?;
     Ok(InstalledGuard { record, bodies, tables, missing, undeclared: Vec::new(), has_canary: false })
 }
 
 /// The hash of the installed functions; `None` when one is missing.
 pub(super) async fn installed_hash(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<Option<String>, BackendError> {
-    Ok(read_bodies(client, template).await?.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
+    Ok(read_bodies(reader, template).await?.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
 }
 
 /// The bodies of the functions, as [`InstalledGuard`] has them.
 async fn read_bodies(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<Option<Vec<String>>, BackendError> {
     let names = &template.names;
     let all: Vec<_> = FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).map(|name| names.plain(name)).collect();
     let required = &all[..FUNCTIONS.len()];
-    let functions = client
-        .query(
-            include_str!("queries/function_bodies.sql"),
-            &[&SCHEMA, &all, &required, &names.object("keys")],
-        )
-        .await
-        .map_err(|error| sql_error(&error))?;
+    let sql = include_str!("queries/function_bodies.sql");
+    let functions = reader.prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")]).await?;
     let is_complete = functions.iter().filter(|row| row.get("is_required")).count() == FUNCTIONS.len();
     Ok(is_complete.then(|| functions.iter().map(|row| row.get("body")).collect()))
 }
 
 /// The fence's row; `None` when there is no fence.
 pub(super) async fn read_record(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     names: &ObjectNames,
 ) -> Result<Option<FenceRecord>, BackendError> {
     let sequences: Vec<_> = ["epoch", "refused", "last", "floor", "refused_takes", "claim_seen"]
@@ -438,10 +438,8 @@ pub(super) async fn read_record(
         .chain(ROLE_SEQUENCES)
         .map(|name| names.object(name))
         .collect();
-    let relation = client
-        .query_opt(include_str!("queries/fence_table.sql"), &[&SCHEMA, &names.plain("fence"), &sequences])
-        .await
-        .map_err(|error| sql_error(&error))?;
+    let sql = include_str!("queries/fence_table.sql");
+    let relation = reader.prepared(sql, &[&SCHEMA, &names.plain("fence"), &sequences]).await?.pop();
     let Some(relation) = relation else { return Ok(None) };
     // PostgreSQL 18 returns NULL for a sequence that the role may not read, as for one that was never used.
     if let Some(sequence) = relation.get::<_, Option<&str>>("unreadable_sequence") {
@@ -456,7 +454,7 @@ pub(super) async fn read_record(
             .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
     );
     let sql = render(include_str!("queries/fence_record.sql"), &values);
-    let row = client.query_opt(&sql, &[]).await.map_err(|error| sql_error(&error))?;
+    let row = reader.client.query_typed(&sql, &[]).await.map_err(|error| sql_error(&error))?.pop();
     Ok(row.map(|row| FenceRecord {
         lock: row.get("lock"),
         epoch: row.get("epoch"),

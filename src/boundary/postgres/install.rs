@@ -10,7 +10,7 @@ use super::{
     guard::{Declaration, InstalledGuard, NOT_YET_CREATED, installed_hash, read, read_record},
     layout::{Layout, nullable_text},
     names::{self, CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE},
-    session::{Session, sql_error},
+    session::{Reader, Session, sql_error},
     tables::{GuardedTable, KeyCheck},
     template::GuardTemplate,
 };
@@ -77,7 +77,7 @@ pub(super) async fn install(
 ) -> Result<(), InstallError> {
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = begin(session).await.map_err(sql)?;
-    let before = read(&transaction, template).await?;
+    let before = read(Reader::within(&transaction), template).await?;
     if let Some(later) = before
         .record
         .as_ref()
@@ -216,7 +216,7 @@ pub(super) async fn disable_takes(
         template.names.object(TAKE)
     );
     transaction.batch_execute(&close).await.map_err(sql)?;
-    let guard = installed_hash(&transaction, template).await?.unwrap_or_default();
+    let guard = installed_hash(Reader::within(&transaction), template).await?.unwrap_or_default();
     transaction
         .execute(
             &format!("update {} set guard = $1 where guard <> ''", template.names.object("fence")),
@@ -270,7 +270,7 @@ pub(super) async fn remove(session: &mut Session, names: &ObjectNames) -> Result
         );
         transaction.batch_execute(&functions).await.map_err(sql)?;
     }
-    if let Some(record) = read_record(&transaction, names).await? {
+    if let Some(record) = read_record(Reader::within(&transaction), names).await? {
         let clear_record = format!("update {} set guard = '', guarded = '{{}}'", names.object("fence"));
         transaction.batch_execute(&clear_record).await.map_err(sql)?;
         let mut names = names.clone();

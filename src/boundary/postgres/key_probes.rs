@@ -71,7 +71,7 @@ impl PostgresCanary<'_> {
     ) -> Result<Outcome, BackendError> {
         let begin = format!("begin; {}", Self::set_claim(claim));
         let caught =
-            catch::run(&self.control, &begin, &catch::block(self.writer, statement), "commit").await?;
+            catch::run(self.control, &begin, &catch::block(self.writer, statement), "commit").await?;
         Ok(catch::outcome(description, expected, caught))
     }
 

@@ -31,7 +31,7 @@ pub(super) struct Layout {
 const SESSION_ROLE: &str = "coalesce(nullif(current_setting('role'), 'none')::name, session_user)";
 
 /// The trigger condition that a write has any claim, spelled as PostgreSQL prints it.
-const HAS_CLAIM: &str = "(current_setting('fencedlock.claim'::text, true) <> ''::text)";
+pub(super) const HAS_CLAIM: &str = "(current_setting('fencedlock.claim'::text, true) <> ''::text)";
 
 impl Layout {
     pub(super) fn new(spec: &PostgresBoundary) -> Self {
@@ -84,10 +84,14 @@ impl Layout {
         digest[..7].iter().fold(0, |number, byte| number << 8 | i64::from(*byte))
     }
 
+    /// The schema and name of each table that a wildcard excepts.
+    pub(super) fn exceptions(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.tables.iter().flat_map(|table| table.except.iter().map(|name| (&table.schema, name)))
+    }
+
     /// The values of the placeholders that depend on the layout.
     pub(super) fn placeholders(&self) -> Vec<(&'static str, String)> {
         let tables = || self.tables.iter();
-        let excepted = || tables().flat_map(|table| table.except.iter().map(move |name| (table, name)));
         let wildcards: Vec<_> = tables().map(|table| table.is_wildcard.to_string()).collect();
         let shared_with: Vec<_> = self.shared_with.iter().map(|role| escape_literal(role)).collect();
         vec![
@@ -95,8 +99,8 @@ impl Layout {
             ("@names@", text_array(tables().map(|table| Some(&table.name)))),
             ("@wildcards@", format!("array[{}]::bool[]", wildcards.join(", "))),
             ("@key_columns@", text_array(tables().map(|table| table.key_column.as_ref()))),
-            ("@except_schemas@", text_array(excepted().map(|(table, _)| Some(&table.schema)))),
-            ("@except_names@", text_array(excepted().map(|(_, name)| Some(name)))),
+            ("@except_schemas@", text_array(self.exceptions().map(|(schema, _)| Some(schema)))),
+            ("@except_names@", text_array(self.exceptions().map(|(_, name)| Some(name)))),
             ("@tables_hash@", self.tables_hash()),
             ("@writers_hash@", self.writers_hash().to_string()),
             ("@session_role@", SESSION_ROLE.to_owned()),

@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 
-use super::{BoundaryRef, managed::script_template, remove, script, template::Epochs};
+use super::{BoundaryRef, managed::backend::script_template, remove, script, template::Epochs};
 use crate::{
     api::GuardMode,
     boundary::manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},

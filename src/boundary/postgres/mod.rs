@@ -5,6 +5,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `url`, `tls`, `session` | connect to the primary |
+//! | `database`, `pool`, `lane` | share connections and reads among boundaries |
 //! | `names`, `layout`, `template` | render the guard |
 //! | `install`, `script` | install it, or print the SQL that does |
 //! | `guard`, `tables` | read the installed guard |
@@ -14,7 +15,7 @@
 //! | `bypass`, `coverage`, `server`, `standbys` | audit privileges and durability |
 //! | `observed`, `roles_in_use` | read the guard's records of writers |
 //! | `catalogue` | read tables and roles for `fencedlock init` |
-//! | `poll`, `snapshot` | detect changes between examinations |
+//! | `poll`, `markers`, `snapshot` | detect changes between examinations |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.
 //! `queries/` holds the operator's own queries.
@@ -25,19 +26,22 @@ mod canary;
 pub(crate) mod catalogue;
 mod catch;
 pub(crate) mod conditional;
-mod connections;
 pub(super) mod coverage;
+mod database;
 mod guard;
 mod install;
 mod key_probes;
 mod keys;
+mod lane;
 mod layout;
 mod managed;
 pub(super) mod manual_guard;
+mod markers;
 mod names;
 mod observed;
 mod other_guards;
 mod poll;
+mod pool;
 mod probes;
 mod roles_in_use;
 mod script;
@@ -55,8 +59,8 @@ pub(super) mod worker;
 
 pub use crate::boundary::{access::ConnectionSource, blocked::BlockedActivations};
 pub use conditional::backend::Conditional;
-pub(crate) use connections::SharedConnections;
-pub use managed::{DEFAULT_PATIENCE, Postgres, remove, script, trigger};
+pub(crate) use database::{Database, Databases};
+pub use managed::backend::{DEFAULT_PATIENCE, Postgres, remove, script, trigger};
 pub use names::BoundaryRef;
 pub(crate) use session::{Session, sql_error};
 

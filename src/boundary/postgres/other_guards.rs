@@ -1,12 +1,14 @@
-//! Lists the guards of other boundaries in the same database. Detecting orphans is left to the operator,
+//! Lists the guards in a database. Detecting orphans is left to the operator,
 //! which has the declarations.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
+use parking_lot::Mutex;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
+use tokio_postgres::Row;
 
 use super::{
-    names::{ObjectNames, SCHEMA, TRIGGER_PREFIX, fence_of},
+    names::{SCHEMA, TRIGGER_PREFIX, fence_of},
     session::Session,
 };
 use crate::boundary::{error::BackendError, proof::OtherGuard};
@@ -14,26 +16,36 @@ use crate::boundary::{error::BackendError, proof::OtherGuard};
 /// The maximum number of guards read, which bounds the time spent on a large catalogue.
 const MAX_GUARDS: i64 = 256;
 
-/// The guards of other boundaries whose fence this role may read.
-pub(super) async fn list(session: &Session, own: &ObjectNames) -> Result<Vec<OtherGuard>, BackendError> {
-    let triggers = include_str!("queries/other_guards.sql");
-    let rows = session.query(triggers, &[&own.trigger(), &SCHEMA, &TRIGGER_PREFIX, &MAX_GUARDS]).await?;
-    let guards: Vec<(String, Vec<String>)> =
-        rows.iter().map(|row| (fence_of(row.get("name")), row.get("tables"))).collect();
-    if guards.is_empty() {
-        return Ok(Vec::new());
+/// Remembers the boundary of each fence that was listed last. It never changes, because the fence is named after it.
+#[derive(Default)]
+pub(super) struct GuardList(Mutex<HashMap<String, String>>);
+
+impl GuardList {
+    /// The guards whose fence this role may read.
+    pub(super) async fn read(&self, session: &Session) -> Result<Arc<[OtherGuard]>, BackendError> {
+        let triggers = include_str!("queries/other_guards.sql");
+        let rows = session.prepared(triggers, &[&SCHEMA, &TRIGGER_PREFIX, &MAX_GUARDS]).await?;
+        let fences: Vec<_> = rows.iter().map(|row| fence_of(row.get("name"))).collect();
+        let mut boundaries = self.0.lock().clone();
+        boundaries.retain(|fence, _| fences.contains(fence));
+        let select_boundary = |fence: &String| {
+            format!(
+                "select {}::text as fence, boundary from {SCHEMA}.{}",
+                escape_literal(fence),
+                escape_identifier(fence)
+            )
+        };
+        let unknown: Vec<_> =
+            fences.iter().filter(|fence| !boundaries.contains_key(*fence)).map(select_boundary).collect();
+        if !unknown.is_empty() {
+            let found = session.query(&unknown.join(" union all "), &[]).await?;
+            boundaries.extend(found.iter().map(|row| (row.get("fence"), row.get("boundary"))));
+        }
+        let guard = |(row, fence): (&Row, &String)| {
+            Some(OtherGuard { boundary: boundaries.get(fence)?.clone(), tables: row.get("tables") })
+        };
+        let guards = rows.iter().zip(&fences).filter_map(guard).collect();
+        *self.0.lock() = boundaries;
+        Ok(guards)
     }
-    let select_boundary = |(fence, _): &(String, Vec<String>)| {
-        format!(
-            "select {}::text as fence, boundary from {SCHEMA}.{}",
-            escape_literal(fence),
-            escape_identifier(fence)
-        )
-    };
-    let fences = guards.iter().map(select_boundary).collect::<Vec<_>>().join(" union all ");
-    let fences = session.query(&fences, &[]).await?;
-    let mut boundaries: HashMap<String, String> =
-        fences.iter().map(|row| (row.get("fence"), row.get("boundary"))).collect();
-    let guard = |(fence, tables)| Some(OtherGuard { boundary: boundaries.remove(&fence)?, tables });
-    Ok(guards.into_iter().filter_map(guard).collect())
 }

@@ -1,20 +1,23 @@
 //! Checks the catalogue between examinations, and requests an examination when it changed.
 //!
-//! Boundaries with the same connection settings check at the same moment on one connection. It is closed afterwards, so
-//! that it occupies no slot on the server, and the next check notices a rejected login or another primary.
+//! All boundaries with the same connection settings are checked together. Each round starts with a new connection,
+//! which notices a rejected login or another primary. It then reads the [`markers`], and takes a new snapshot only
+//! of the boundaries whose marker has changed.
 
 use std::{
-    collections::HashMap,
+    collections::BTreeMap,
     hash::{BuildHasher, RandomState},
     sync::{Arc, Weak},
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
-use tokio::sync::OnceCell;
+use tokio::{sync::Notify, time::timeout};
 
 use super::{
     guard::InstalledGuard,
+    markers::{self, Marker, MarkerQuery},
+    pool::Pool,
     session::{Session, is_transient},
     snapshot::{PolledBoundary, Snapshot},
 };
@@ -27,54 +30,85 @@ use crate::boundary::{
 
 /// The time between two checks.
 const PERIOD: Duration = Duration::from_secs(10);
-/// Shorter than the period, so that no check inherits a connection that hangs.
+/// The timeout of each step. It ends the round, so that the next one does not inherit a connection that hangs.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit an
 /// unchanged fault.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
+/// The number of boundaries from which two sessions stay open: one for the checks, and one for all other work. A new
+/// session has to load the metadata of every fence, which costs far more than reading them.
+const KEEP_SESSION_FROM: usize = 10;
 
-type SharedSession = OnceCell<Result<Session, ExamineError>>;
-/// The [`Snapshot::state`] that an examination evaluated since the last check, if any.
-type ExaminedState = Mutex<Option<String>>;
-
-/// Runs the checks of any number of boundaries.
-#[derive(Clone, Default)]
+/// Runs the checks of one database's boundaries.
+#[derive(Default)]
 pub(super) struct Poller {
-    sessions: Arc<Mutex<HashMap<u64, Weak<SharedSession>>>>,
     /// By `namespace/name` of the boundary.
-    examined: Arc<Mutex<HashMap<String, Weak<ExaminedState>>>>,
-    hasher: RandomState,
+    members: Mutex<BTreeMap<String, Weak<Member>>>,
+    joined: Notify,
+    /// Held by the member whose future runs the checks for all.
+    running: tokio::sync::Mutex<()>,
+}
+
+/// A boundary that is checked.
+pub(super) struct Member {
+    subject: PolledBoundary,
+    on_change: ChangeCallback,
+    state: Mutex<MemberState>,
+}
+
+#[derive(Default)]
+struct MemberState {
+    was_tried: bool,
+    reported: LastReported,
+    /// The last snapshot, and the marker that was read before it.
+    last: Option<(Snapshot, Option<Marker>)>,
+    /// The [`Snapshot::state`] that an examination evaluated since the last check, if any.
+    examined: Option<String>,
 }
 
 impl Poller {
-    /// Checks one boundary until the future is dropped.
-    pub(super) fn follow(
-        self,
-        access: Connector,
-        subject: PolledBoundary,
-        on_change: ChangeCallback,
-    ) -> impl Future<Output = ()> {
-        let key = self.hasher.hash_one(&access);
-        let examined = Arc::<ExaminedState>::default();
-        {
-            let mut all = self.examined.lock();
-            all.retain(|_, state| state.strong_count() > 0);
-            all.insert(subject.template.names.boundary.clone(), Arc::downgrade(&examined));
-        }
-        async move {
-            let mut reported = LastReported::default();
-            loop {
-                if let Ok(Some(snapshot)) =
-                    tokio::time::timeout(TIMEOUT, self.check(key, &access, &subject)).await
-                {
-                    let is_unexamined = examined.lock().take().is_some_and(|state| state != snapshot.state);
-                    if reported.update(snapshot, Instant::now()) || is_unexamined {
-                        on_change(Change::Guard);
-                    }
-                }
-                tokio::time::sleep(until_next_check(key)).await;
+    pub(super) fn add(&self, subject: PolledBoundary, on_change: ChangeCallback) -> Arc<Member> {
+        let name = subject.template.names.boundary.clone();
+        let member = Arc::new(Member { subject, on_change, state: Mutex::default() });
+        self.members.lock().insert(name, Arc::downgrade(&member));
+        self.joined.notify_one();
+        member
+    }
+
+    /// Has a member checked until the future is dropped.
+    pub(super) async fn run(&self, _member: Arc<Member>, pool: &Pool, access: &Connector) {
+        let _running = self.running.lock().await;
+        // Boxed, because every member has this future and only one gets here.
+        Box::pin(self.check_forever(pool, access)).await;
+    }
+
+    async fn check_forever(&self, pool: &Pool, access: &Connector) {
+        let mut checker = Checker { pool, access, session: None, queries: 0, hasher: RandomState::new() };
+        let mut is_due = true;
+        let mut next_round = tokio::time::Instant::now();
+        loop {
+            let mut members = self.members();
+            let keeps_session = members.len() >= KEEP_SESSION_FROM;
+            if is_due {
+                next_round = tokio::time::Instant::now() + PERIOD;
+            } else {
+                members.retain(|member| !member.state.lock().was_tried);
             }
+            pool.keep_one(keeps_session);
+            checker.check(members, is_due).await;
+            checker.session.take_if(|_| !keeps_session);
+            is_due = tokio::select! {
+                biased;
+                () = tokio::time::sleep_until(next_round) => true,
+                () = self.joined.notified() => false,
+            };
         }
+    }
+
+    fn members(&self) -> Vec<Arc<Member>> {
+        let mut members = self.members.lock();
+        members.retain(|_, member| member.strong_count() > 0);
+        members.values().filter_map(Weak::upgrade).collect()
     }
 
     /// Records the state that an examination evaluates, for the next check to compare with. Two equal checks
@@ -85,44 +119,102 @@ impl Poller {
         session: &Session,
         installed: &InstalledGuard,
     ) -> Result<(), BackendError> {
-        let examined = self.examined.lock().get(&subject.template.names.boundary).and_then(Weak::upgrade);
-        if let Some(examined) = examined {
+        let member = self.members.lock().get(&subject.template.names.boundary).and_then(Weak::upgrade);
+        if let Some(member) = member {
             let snapshot = subject.snapshot(session, installed).await?;
-            *examined.lock() = Some(snapshot.state);
+            member.state.lock().examined = Some(snapshot.state);
         }
         Ok(())
     }
+}
 
-    /// Returns `None` if the server is unavailable, which is no evidence about the guard.
-    async fn check(&self, key: u64, access: &Connector, subject: &PolledBoundary) -> Option<Snapshot> {
-        let shared = self.session(key);
-        match shared
-            .get_or_init(|| async { access.connection_config().await?.connect_to_examine().await })
-            .await
-        {
-            Ok(session) => match subject.read(session).await {
-                Ok(snapshot) => Some(snapshot),
-                Err(error) => (!is_transient(&error)).then(|| Snapshot::failed(&error)),
-            },
-            Err(ExamineError::VoidsProof(error)) => Some(Snapshot::failed(error)),
-            Err(ExamineError::Inconclusive(_)) => None,
+/// The connection of the checks.
+struct Checker<'a> {
+    pool: &'a Pool,
+    access: &'a Connector,
+    session: Option<Session>,
+    /// A hash of the marker queries that the session has prepared.
+    queries: u64,
+    hasher: RandomState,
+}
+
+impl Checker<'_> {
+    /// Checks the members. An unavailable server is no evidence about their guards.
+    async fn check(&mut self, members: Vec<Arc<Member>>, are_all: bool) -> Option<()> {
+        let queries: Vec<_> = members.iter().map(|member| member.begin_check()).collect();
+        let hash = self.hasher.hash_one(&queries);
+        if are_all && std::mem::replace(&mut self.queries, hash) != hash {
+            self.session = None;
         }
+        members.first()?;
+        let session = match timeout(TIMEOUT, self.connect()).await.ok()? {
+            Ok(session) => session,
+            Err(ExamineError::VoidsProof(error)) => {
+                for member in &members {
+                    member.report(Snapshot::failed(&error), None);
+                }
+                return None;
+            }
+            Err(ExamineError::Inconclusive(_)) => return None,
+        };
+        let markers = markers::read(&session, &queries, TIMEOUT).await.ok()?;
+        for (member, marker) in members.iter().zip(markers) {
+            let snapshot = match member.unchanged(marker.as_ref()) {
+                Some(snapshot) => snapshot,
+                None => match timeout(TIMEOUT, member.subject.read(&session)).await.ok()? {
+                    Ok(snapshot) => snapshot,
+                    Err(error) if is_transient(&error) => continue,
+                    Err(error) => Snapshot::failed(&error),
+                },
+            };
+            member.report(snapshot, marker);
+        }
+        self.session = Some(session);
+        Some(())
     }
 
-    fn session(&self, key: u64) -> Arc<SharedSession> {
-        let mut sessions = self.sessions.lock();
-        sessions.retain(|_, session| session.strong_count() > 0);
-        let shared = sessions.get(&key).and_then(Weak::upgrade).unwrap_or_default();
-        sessions.insert(key, Arc::downgrade(&shared));
-        shared
+    async fn connect(&mut self) -> Result<Session, ExamineError> {
+        let open = self.session.take();
+        let primary = self.pool.primary(self.access, tokio::time::Instant::now()).await?;
+        if let Some(session) = open
+            && primary.accepts(&session).await
+        {
+            return Ok(session);
+        }
+        let session = self.pool.session(&primary).await?;
+        // A locked fence delays the checks of the other boundaries by this much.
+        session.run("set lock_timeout = '2s'").await?;
+        Ok(session)
     }
 }
 
-/// Aligns the checks of one key, and spreads different keys over the period.
-fn until_next_check(key: u64) -> Duration {
-    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    let elapsed = (now.as_micros() + u128::from(key)) % PERIOD.as_micros();
-    PERIOD.saturating_sub(Duration::from_micros(u64::try_from(elapsed).unwrap_or_default()))
+impl Member {
+    /// Returns the query for its marker, if its last snapshot has one.
+    fn begin_check(&self) -> Option<MarkerQuery> {
+        let mut state = self.state.lock();
+        state.was_tried = true;
+        state.last.as_ref()?.0.marker_query.clone()
+    }
+
+    /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.
+    fn unchanged(&self, marker: Option<&Marker>) -> Option<Snapshot> {
+        let (state, marker) = (self.state.lock(), marker?);
+        let (snapshot, before) = state.last.as_ref()?;
+        let is_as_examined = state.examined.as_ref().is_none_or(|examined| *examined == snapshot.state);
+        (before.as_ref()?.digest == marker.digest && is_as_examined)
+            .then(|| Snapshot { epoch: marker.epoch, ..snapshot.clone() })
+    }
+
+    fn report(&self, snapshot: Snapshot, marker: Option<Marker>) {
+        let mut state = self.state.lock();
+        let is_unexamined = state.examined.take().is_some_and(|examined| examined != snapshot.state);
+        let has_changed = state.reported.update(snapshot.clone(), Instant::now());
+        state.last = Some((snapshot, marker));
+        drop(state);
+        if has_changed || is_unexamined {
+            (self.on_change)(Change::Guard);
+        }
+    }
 }
 
 /// The last snapshot that the operator knows of, with the latest epoch, and when it was taken.

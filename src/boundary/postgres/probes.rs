@@ -4,13 +4,20 @@
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    catch, guard::InstalledGuard, session::Session, sharing::Sharing, tables::GuardedTable,
+    catch::{self, CaughtError},
+    guard::InstalledGuard,
+    session::Session,
+    sharing::Sharing,
+    tables::GuardedTable,
     template::GuardTemplate,
 };
 use crate::boundary::{
     error::BackendError,
     proof::{Outcome, Probe, ProbeFailure, ProbeResults},
 };
+
+/// The SQLSTATE of a statement that waited too long for a lock.
+const LOCK_TIMEOUT: &str = "55P03";
 
 /// Tries each statement kind that a writer may use on each table, as each writer.
 pub(super) async fn on_tables(
@@ -37,7 +44,9 @@ pub(super) async fn on_tables(
         (Probe::EnormousRefused, Some(format!("{lock}={}@{holder}", crate::epoch::Epoch::MAX_VALUE))),
     ];
     // A table that a wildcard has matched since the installation counts as not covered.
-    for table in installed.tables.iter().filter(|table| table.kind != 'f' && !installed.is_deferred(table)) {
+    'tables: for table in
+        installed.tables.iter().filter(|table| table.kind != 'f' && !installed.is_deferred(table))
+    {
         for role in &roles {
             let mut statements = statements(session, table, *role).await?;
             let may_omit_claim = role.is_some_and(|role| sharing.admits_unclaimed(role));
@@ -52,11 +61,15 @@ pub(super) async fn on_tables(
             let mut was_probed = false;
             for (probe, claim) in claims {
                 for statement in &statements {
-                    if let Some(outcome) =
-                        run_probe(session, *role, claim.as_deref(), statement, &table.name).await?
-                    {
+                    let refused = run_probe(session, *role, claim.as_deref(), statement).await?;
+                    let is_locked = refused.as_ref().is_some_and(|refused| refused.code == LOCK_TIMEOUT);
+                    if let Some(outcome) = outcome(refused, claim.as_deref(), statement, &table.name) {
                         answers.add(*probe, outcome);
                         was_probed = true;
+                    }
+                    if is_locked {
+                        // Each further probe would wait as long, and hold up the examinations of other boundaries.
+                        continue 'tables;
                     }
                 }
             }
@@ -81,7 +94,8 @@ async fn statements(
     role: Option<&str>,
 ) -> Result<Vec<String>, BackendError> {
     let name = &table.name;
-    let row = session.query_one(include_str!("queries/probe_privileges.sql"), &[&table.oid, &role]).await?;
+    let row =
+        session.prepared_one(include_str!("queries/probe_privileges.sql"), &[&table.oid, &role]).await?;
     // No statement reads a column, so write-only roles can be probed too.
     let mut statements = Vec::new();
     if row.get::<_, bool>("may_delete") {
@@ -98,22 +112,29 @@ async fn statements(
     Ok(statements)
 }
 
-/// Runs one probe. Returns `None` if the role lacks the privilege for the statement.
+/// Runs one probe, and returns its error.
 async fn run_probe(
     session: &Session,
     role: Option<&str>,
     claim: Option<&str>,
     statement: &str,
-    table: &str,
-) -> Result<Option<Outcome>, BackendError> {
+) -> Result<Option<CaughtError>, BackendError> {
     let set = claim
         .map(|claim| format!("; set local fencedlock.claim = {}", escape_literal(claim)))
         .unwrap_or_default();
-    let refused =
-        catch::run(session, &format!("begin{set}"), &catch::block(role, statement), "rollback").await?;
+    catch::run(session, &format!("begin{set}"), &catch::block(role, statement), "rollback").await
+}
+
+/// Evaluates a probe. Returns `None` if the role lacks the privilege for the statement.
+fn outcome(
+    refused: Option<CaughtError>,
+    claim: Option<&str>,
+    statement: &str,
+    table: &str,
+) -> Option<Outcome> {
     let describe =
         || format!("{} on {table}", statement.split(' ').next().unwrap_or_default().to_uppercase());
-    Ok(match refused {
+    match refused {
         None => {
             let claim =
                 claim.map_or_else(|| "without a claim".to_owned(), |claim| format!("with claim {claim:?}"));
@@ -125,5 +146,5 @@ async fn run_probe(
         Some(refused) if refused.is_by_guard() => Some(Outcome::Passed),
         Some(refused) if refused.code == "42501" => None,
         Some(refused) => Some(Outcome::Inconclusive(format!("{}: {refused}", describe()))),
-    })
+    }
 }

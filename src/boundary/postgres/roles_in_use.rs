@@ -5,6 +5,7 @@
 
 use super::{
     guard::FenceRecord,
+    names::ROLE_SEQUENCES,
     session::{Session, sql_error},
     template::GuardTemplate,
 };
@@ -13,26 +14,40 @@ use crate::{
     boundary::{error::BackendError, proof::NamedLimit},
 };
 
-/// Records the roles that are in use, and returns the limit `WriterNotSeen` if it applies.
+/// The result of a check.
+pub(super) struct RolesInUse {
+    /// The limit `WriterNotSeen`, if it applies.
+    pub(super) limit: Option<NamedLimit>,
+    /// Whether further sessions cannot change the result.
+    pub(super) is_settled: bool,
+}
+
+const SETTLED: RolesInUse = RolesInUse { limit: None, is_settled: true };
+
+/// Records the roles that are in use.
 pub(super) async fn check(
     session: &Session,
     template: &GuardTemplate,
     spec: &PostgresBoundary,
     record: &FenceRecord,
-) -> Result<Option<NamedLimit>, BackendError> {
+) -> Result<RolesInUse, BackendError> {
     if !record.records_roles {
-        return Ok(None);
+        return Ok(SETTLED);
     }
     let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
-    let sql = template.fill(include_str!("queries/roles_in_use.sql"), &[]);
-    let row = session.query_one(&sql, &[&spec.writer_roles, &exempt]).await?;
+    let [last_login, writer_seen, exempt_seen] =
+        ROLE_SEQUENCES.map(|sequence| template.names.object(sequence));
+    let sql = include_str!("queries/roles_in_use.sql");
+    let row = session
+        .prepared_one(sql, &[&spec.writer_roles, &exempt, &last_login, &writer_seen, &exempt_seen])
+        .await?;
     match (row.get::<_, Option<bool>>("is_recorded_writer_listed"), row.get::<_, Option<&str>>("writer_now"))
     {
-        (Some(true), _) => return Ok(None),
+        (Some(true), _) => return Ok(SETTLED),
         (_, writer @ Some(_)) => {
             store(session, template, "writer_seen", writer).await?;
             store(session, template, "exempt_seen", None).await?;
-            return Ok(None);
+            return Ok(SETTLED);
         }
         // `writerRoles` changed, so the guard has to record logins again.
         (Some(false), None) => store(session, template, "writer_seen", None).await?,
@@ -43,13 +58,14 @@ pub(super) async fn check(
     if recorded.is_none() && now.is_some() {
         store(session, template, "exempt_seen", now).await?;
     }
-    Ok(recorded.or(now).map(|role| NamedLimit {
+    let limit = recorded.or(now).map(|role| NamedLimit {
         name: LimitName::WriterNotSeen,
         detail: format!(
             "exempt role {role:?} has used the database, and no role in spec.postgres.writerRoles has: run \
              the application as a writer role"
         ),
-    }))
+    });
+    Ok(RolesInUse { limit, is_settled: false })
 }
 
 /// Stores the hash of a role's name in a sequence, or clears it.

@@ -24,7 +24,7 @@ pub(super) async fn inspect(
     installed: &InstalledGuard,
 ) -> Result<ServerState, BackendError> {
     let (timeline, timeline_note) = timeline(session).await?;
-    let row = session.query_one(include_str!("queries/server.sql"), &[]).await?;
+    let row = session.prepared_one(include_str!("queries/server.sql"), &[]).await?;
     let system: String = row.get("system");
     let database: u32 = row.get("database");
     let fsync: String = row.get("fsync");

@@ -1,16 +1,18 @@
 //! Connections to a PostgreSQL server: from a Secret or a URL to a session, with TLS.
 
 use std::{
+    collections::HashMap,
     future::poll_fn,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use tokio_postgres::{
-    AsyncMessage, Config, Connection, Row, SimpleQueryMessage, Socket,
+    AsyncMessage, Client, Config, Connection, Row, SimpleQueryMessage, Socket, Statement, Transaction,
     config::{self, Host, SslMode},
     error::SqlState,
     tls::MakeTlsConnect,
@@ -52,10 +54,54 @@ pub(crate) struct Session {
     pub(crate) client: tokio_postgres::Client,
     /// Set when the server sends a warning.
     pub(crate) warned: Arc<AtomicBool>,
+    pub(super) opened_at: Instant,
+    /// The role that logged in.
+    pub(super) user: String,
+    /// The time at which the server was started.
+    pub(super) server_start: String,
+    /// Equal for two sessions only if they have the same server process, connection settings, login and defaults.
+    pub(super) identity: Arc<str>,
+    statements: Statements,
     _close_on_drop: DropGuard,
 }
 
+/// The prepared statements of a session, by their text.
+type Statements = Mutex<HashMap<String, Statement>>;
+
+/// Reads the catalogue through a session or in one of its transactions.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a> {
+    pub(super) client: &'a Client,
+    statements: Option<&'a Statements>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn within(transaction: &'a Transaction<'_>) -> Self {
+        Self { client: transaction.client(), statements: None }
+    }
+
+    /// Runs a query whose plan the session keeps. Its text must not depend on the boundary.
+    pub(super) async fn prepared(
+        self,
+        sql: &str,
+        parameters: &Parameters<'_>,
+    ) -> Result<Vec<Row>, BackendError> {
+        let cached = self.statements.and_then(|statements| statements.lock().get(sql).cloned());
+        let statement = if let Some(statement) = cached {
+            statement
+        } else {
+            let statement = self.client.prepare(sql).await.map_err(|error| sql_error(&error))?;
+            if let Some(statements) = self.statements {
+                statements.lock().insert(sql.to_owned(), statement.clone());
+            }
+            statement
+        };
+        self.client.query(&statement, parameters).await.map_err(|error| sql_error(&error))
+    }
+}
+
 /// The connection and TLS settings of a database.
+#[derive(Clone)]
 pub(crate) struct ConnectionConfig {
     config: Config,
     tls: MakeRustlsConnect,
@@ -71,7 +117,7 @@ impl Connector {
     /// # Errors
     /// The error names the field, the Secret and the key, but never the value.
     pub(crate) async fn connection_config(&self) -> Result<ConnectionConfig, BackendError> {
-        build_config(self.resolve(ChannelBinding::Supported).await?)
+        build_config(Box::pin(self.resolve(ChannelBinding::Supported)).await?)
     }
 }
 
@@ -181,12 +227,32 @@ const SETTINGS: [(&str, &str); 6] = [
     ("default_transaction_isolation", "read committed"),
 ];
 
-/// Formats [`SETTINGS`] for the `options` startup parameter.
+/// Settings that only affect cost. The server should notice a dead connection before it has kept a slot for hours.
+const TUNING: [(&str, &str); 3] =
+    [("jit", "off"), ("tcp_keepalives_idle", "60"), ("tcp_keepalives_interval", "10")];
+
+/// What distinguishes a session, apart from its connection settings. `ALTER ROLE` and `ALTER DATABASE` change the
+/// defaults only for later sessions.
+const IDENTITY: &str = "row(inet_server_addr(), inet_server_port(), current_database(), current_user, \
+    current_setting('synchronous_commit'), current_setting('session_replication_role'), \
+    current_setting('default_transaction_read_only'), current_setting('fencedlock.claim', true))";
+
+/// Formats [`TUNING`] and [`SETTINGS`] for the `options` startup parameter.
 fn startup_options() -> String {
-    SETTINGS.map(|(name, value)| format!("-c {name}={}", value.replace(' ', "\\ "))).join(" ")
+    let option = |(name, value): (&str, &str)| format!("-c {name}={}", value.replace(' ', "\\ "));
+    TUNING.into_iter().chain(SETTINGS).map(option).collect::<Vec<_>>().join(" ")
 }
 
 impl ConnectionConfig {
+    /// The settings for sessions that plan each prepared statement only once. Planning a catalogue query takes longer
+    /// than running it.
+    pub(super) fn with_generic_plans(&self) -> Self {
+        let mut generic = self.clone();
+        let options = self.config.get_options().unwrap_or_default();
+        generic.config.options(format!("{options} -c plan_cache_mode=force_generic_plan"));
+        generic
+    }
+
     /// Connects to the primary, with timeouts for statements, locks and idle transactions.
     ///
     /// # Errors
@@ -198,27 +264,30 @@ impl ConnectionConfig {
     /// Connects like [`ConnectionConfig::connect`]. A rejected login, a missing database and a standby are
     /// not the server that was proven.
     pub(crate) async fn connect_to_examine(&self) -> Result<Session, ExamineError> {
-        let (client, connection) = self.config.connect(self.tls.clone()).await.map_err(|error| {
-            let cause = self.connect_error(&error);
-            if error.code().is_some_and(|code| LOGIN_REJECTED.contains(code)) {
-                ExamineError::VoidsProof(cause)
-            } else {
-                cause.into()
-            }
-        })?;
-        let session = Session::new(client, connection, self.tls.clone());
+        let (client, connection) =
+            Box::pin(self.config.connect(self.tls.clone())).await.map_err(|error| {
+                let cause = self.connect_error(&error);
+                if error.code().is_some_and(|code| LOGIN_REJECTED.contains(code)) {
+                    ExamineError::VoidsProof(cause)
+                } else {
+                    cause.into()
+                }
+            })?;
+        let mut session = Session::new(client, connection, self.tls.clone());
         // Asked without a prepared statement, which would stay on the connection of a pool, too.
         let columns = SETTINGS.map(|(name, _)| format!("current_setting('{name}')")).join(", ");
         let response = session
             .client
-            .simple_query(&format!("select pg_is_in_recovery(), {columns}"))
+            .simple_query(&format!(
+                "select pg_is_in_recovery(), session_user, pg_postmaster_start_time(), {IDENTITY}, {columns}"
+            ))
             .await
             .map_err(|error| sql_error(&error))?;
         let row = response
             .iter()
             .find_map(|message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None });
         let value = |index| row.and_then(|row| row.get(index));
-        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 1) != Some(expected)) {
+        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 4) != Some(expected)) {
             return Err(self.pooler_error("it ignores the startup options").into());
         }
         if value(0) != Some("f") {
@@ -227,6 +296,11 @@ impl ConnectionConfig {
                 self.field
             ))));
         }
+        let [user, server_start, others] = [1, 2, 3].map(|index| value(index).unwrap_or_default());
+        // The configuration prints no password.
+        session.identity = format!("{:?} {server_start} {others}", self.config).into();
+        user.clone_into(&mut session.user);
+        server_start.clone_into(&mut session.server_start);
         Ok(session)
     }
 
@@ -323,7 +397,41 @@ impl Session {
             };
             tokio::select! { () = drive => {}, () = abandon => {} }
         });
-        Self { client, warned, _close_on_drop: open.drop_guard() }
+        Self {
+            client,
+            warned,
+            opened_at: Instant::now(),
+            user: String::new(),
+            server_start: String::new(),
+            identity: Arc::default(),
+            statements: Statements::default(),
+            _close_on_drop: open.drop_guard(),
+        }
+    }
+
+    pub(super) const fn reader(&self) -> Reader<'_> {
+        Reader { client: &self.client, statements: Some(&self.statements) }
+    }
+
+    /// Runs a query [whose plan the session keeps](Reader::prepared).
+    pub(super) async fn prepared(
+        &self,
+        sql: &str,
+        parameters: &Parameters<'_>,
+    ) -> Result<Vec<Row>, BackendError> {
+        self.reader().prepared(sql, parameters).await
+    }
+
+    /// Like [`Session::prepared`], for a query that returns one row.
+    pub(super) async fn prepared_one(
+        &self,
+        sql: &str,
+        parameters: &Parameters<'_>,
+    ) -> Result<Row, BackendError> {
+        self.prepared(sql, parameters)
+            .await?
+            .pop()
+            .ok_or_else(|| refused("a catalogue query returned no row"))
     }
 
     /// Runs a query that returns any number of rows.
@@ -353,13 +461,22 @@ impl Session {
         self.client.query_opt(sql, parameters).await.map_err(|error| sql_error(&error))
     }
 
-    /// Takes a boundary's advisory lock until the session ends. Replicas share its canary, so their
-    /// examinations must not overlap.
+    /// Takes a boundary's advisory lock until it is unlocked or the session ends. Replicas share its canary, so their
+    /// examinations must not overlap. The server ends the session if it stays idle, as one does whose connection died.
     pub(super) async fn lock_canary(&self, key: i32) -> Result<(), BackendError> {
         let sql = format!(
-            "set lock_timeout = '10s'; select pg_advisory_lock(7109, {key}); set lock_timeout = '2s'"
+            "select set_config('idle_session_timeout', '30s', false) where current_setting('server_version_num')::int >= 140000; \
+             set lock_timeout = '10s'; select pg_advisory_lock(7109, {key}); set lock_timeout = '2s'"
         );
         self.run(&sql).await
+    }
+
+    /// Undoes [`Session::lock_canary`]. Returns whether the session can be reused: a probe that was interrupted
+    /// may have left a transaction open.
+    pub(super) async fn unlock_canary(&self) -> bool {
+        let sql = "select now() = statement_timestamp(), pg_advisory_unlock_all(); reset all";
+        let is_idle = |message: &SimpleQueryMessage| matches!(message, SimpleQueryMessage::Row(row) if row.get(0) == Some("t"));
+        self.client.simple_query(sql).await.is_ok_and(|response| response.iter().any(is_idle))
     }
 
     /// Runs statements that return nothing.
@@ -438,8 +555,8 @@ mod tests {
     #[test]
     fn the_options_of_a_url_are_kept_beside_ours() {
         let options = |url| config_for(url, None).unwrap().config.get_options().unwrap().to_owned();
-        assert!(options("postgres://u@db/app").starts_with("-c search_path=pg_catalog,pg_temp -c "));
-        assert!(options("postgres://u@db/app?options=-c%20x.y%3D1").starts_with("-c x.y=1 -c search_path="));
+        assert!(options("postgres://u@db/app").contains(" -c search_path=pg_catalog,pg_temp -c "));
+        assert!(options("postgres://u@db/app?options=-c%20x.y%3D1").starts_with("-c x.y=1 -c jit=off"));
         assert!(
             options("postgres://u@db/app").ends_with("-c default_transaction_isolation=read\\ committed")
         );

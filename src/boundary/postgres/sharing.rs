@@ -55,8 +55,9 @@ impl Sharing {
         installed: &InstalledGuard,
     ) -> Result<Self, BackendError> {
         let declared = declared_roles(spec);
-        let rows =
-            session.query(include_str!("queries/owning_roles.sql"), &[&oids(installed), &declared]).await?;
+        let rows = session
+            .prepared(include_str!("queries/owning_roles.sql"), &[&oids(installed), &declared])
+            .await?;
         let owners = rows
             .iter()
             .map(|row| OwningRole { role: row.get("role"), owner: row.get("owner"), table: row.get("name") })
@@ -123,7 +124,7 @@ pub(super) async fn sharing_writers(
     }
     let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
     let sql = bypass::role_query(include_str!("queries/sharing_writers.sql"));
-    let rows = session.query(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt]).await?;
+    let rows = session.prepared(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt]).await?;
     Ok(rows
         .iter()
         .map(|row| SharingWriter {
@@ -158,7 +159,7 @@ pub(super) async fn unlisted_writers(
         return Ok(None);
     }
     let sql = include_str!("queries/unlisted_writers.sql");
-    let rows = session.query(sql, &[&oids(installed), &declared_roles(spec)]).await?;
+    let rows = session.prepared(sql, &[&oids(installed), &declared_roles(spec)]).await?;
     let named: Vec<_> =
         rows.iter().take(MAX_NAMED).map(|row| format!("{:?}", row.get::<_, &str>("role"))).collect();
     Ok((!named.is_empty()).then(|| {

@@ -3,7 +3,8 @@
 
 use super::{
     guard::{self, Declaration, InstalledGuard},
-    roles_in_use,
+    markers::MarkerQuery,
+    roles_in_use::{self, RolesInUse},
     session::Session,
     sharing,
     template::GuardTemplate,
@@ -24,7 +25,7 @@ pub(super) struct PolledBoundary {
 }
 
 /// The result of one check.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Snapshot {
     /// A digest of everything whose change calls for an examination at once.
     pub(super) state: String,
@@ -37,6 +38,8 @@ pub(super) struct Snapshot {
     /// Whether it shows, without an earlier snapshot to compare with, that nothing changed while the operator
     /// was down.
     pub(super) confirms_status: bool,
+    /// Shows cheaply whether this snapshot still holds. Without it, each check takes a new one.
+    pub(super) marker_query: Option<MarkerQuery>,
 }
 
 impl Snapshot {
@@ -49,7 +52,7 @@ impl Snapshot {
 impl PolledBoundary {
     /// Takes a snapshot.
     pub(super) async fn read(&self, session: &Session) -> Result<Snapshot, BackendError> {
-        let installed = guard::read_without_canary(&session.client, &self.template).await?;
+        let installed = guard::read_without_canary(session.reader(), &self.template).await?;
         self.snapshot(session, &installed).await
     }
 
@@ -60,16 +63,17 @@ impl PolledBoundary {
         installed: &InstalledGuard,
     ) -> Result<Snapshot, BackendError> {
         // It changes with a failover or a physical restore, which keep the catalogue as it is.
-        let started = session.query_one("select pg_postmaster_start_time()", &[]).await?;
-        let started: std::time::SystemTime = started.get(0);
+        let started = &session.server_start;
         let template = &self.template;
         let Some(declaration) = &self.managed else {
-            return Ok(Snapshot { state: digest(&(started, &installed.tables)), ..Snapshot::default() });
+            let state = digest(&(started, &installed.tables));
+            return Ok(Snapshot { state, marker_query: Some(MarkerQuery::default()), ..Snapshot::default() });
         };
         let Some(record) = installed.record.as_ref().filter(|record| record.serves(declaration)) else {
             return Ok(Snapshot { state: digest(&installed.tables), ..Snapshot::default() });
         };
-        let limit = roles_in_use::check(session, template, &self.spec, record).await?;
+        let RolesInUse { limit, is_settled } =
+            roles_in_use::check(session, template, &self.spec, record).await?;
         let no_claim_seen = sharing::no_claim_seen(template, record);
         let limits =
             (limit.is_some(), no_claim_seen.is_some(), sharing::sharing_writers(session, &self.spec).await?);
@@ -90,6 +94,7 @@ impl PolledBoundary {
                 && !record.takes.are_enabled
                 && record.keys.is_none()
                 && !template.layout.is_shared,
+            marker_query: Some(MarkerQuery::of_guard(template, mode, record, !is_settled)),
         })
     }
 }

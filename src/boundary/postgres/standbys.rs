@@ -21,7 +21,7 @@ struct ReplicationClient {
 /// Returns the limit `FailoverMayForget` if a standby could be promoted without the last activation.
 pub(super) async fn failover_limits(session: &Session) -> Result<Vec<NamedLimit>, BackendError> {
     let sql = include_str!("queries/replication_clients.sql");
-    let rows = session.query(sql, &[]).await?;
+    let rows = session.prepared(sql, &[]).await?;
     let receivers: Vec<_> = rows
         .iter()
         .map(|row| ReplicationClient {
@@ -32,7 +32,7 @@ pub(super) async fn failover_limits(session: &Session) -> Result<Vec<NamedLimit>
         .collect();
     let settings = "select current_setting('synchronous_standby_names') as names, \
                     current_setting('cluster_name') as own";
-    let settings = session.query_one(settings, &[]).await?;
+    let settings = session.prepared_one(settings, &[]).await?;
     let limit = |detail| NamedLimit { name: LimitName::FailoverMayForget, detail };
     Ok(lagging_standby(settings.get("names"), settings.get("own"), &receivers)
         .map(limit)

@@ -1,9 +1,19 @@
 //! Reads the declared tables, their partitions and their triggers from the catalogue.
 
-use tokio_postgres::{GenericClient, Row, types::Oid};
+use std::sync::LazyLock;
 
-use super::{layout::Layout, session::sql_error, template::GuardTemplate};
-use crate::boundary::error::BackendError;
+use tokio_postgres::{
+    Row,
+    types::{Oid, ToSql, Type},
+};
+
+use super::{
+    layout::{HAS_CLAIM, Layout},
+    names::{CHECK_KEY, CONDITION},
+    session::{Reader, sql_error},
+    template::GuardTemplate,
+};
+use crate::{boundary::error::BackendError, sql::render};
 
 /// The catalogue entry of a table that needs the guard: a declared table, or a partition or child of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,15 +140,57 @@ impl Trigger {
 
 /// The declared tables with their partitions and children, and the declared names that are not tables.
 pub(super) async fn read(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
 ) -> Result<(Vec<GuardedTable>, Vec<MissingTable>), BackendError> {
-    let rows = client.query(&template.guarded_tables(), &[]).await.map_err(|error| sql_error(&error))?;
+    let rows = query(reader, template).await?;
     let schemas: Vec<&str> = rows.iter().map(|row| row.get("schema")).collect();
     let mut tables: Vec<_> = rows.iter().map(GuardedTable::from_row).collect();
     let missing = missing(&template.layout, &tables, &schemas);
     tables.retain(|table| !table.is_root || is_table(table));
     Ok((tables, missing))
+}
+
+/// Runs [`GuardTemplate::guarded_tables`] with parameters, so that one plan serves every boundary.
+async fn query(reader: Reader<'_>, template: &GuardTemplate) -> Result<Vec<Row>, BackendError> {
+    static SQL: LazyLock<String> = LazyLock::new(|| {
+        let parameters = [
+            ("@schemas@", "$1::text[]"),
+            ("@names@", "$2::text[]"),
+            ("@wildcards@", "$3::bool[]"),
+            ("@key_columns@", "$4::text[]"),
+            ("@except_schemas@", "$5::text[]"),
+            ("@except_names@", "$6::text[]"),
+            ("@trigger_name@", "$7::name"),
+            ("@key_trigger_name@", "$8::name"),
+            ("@guard_function@", "$9::name"),
+            ("@condition_function@", "$10::name"),
+            ("@check_key_function@", "$11::name"),
+            ("@declared_condition@", "$12::text"),
+            ("@mode_argument@", "$13::text"),
+            ("@has_claim@", "$14::text"),
+        ];
+        render(include_str!("queries/guarded_tables.sql"), &parameters)
+    });
+    let (names, tables) = (&template.names, &template.layout.tables);
+    let (except_schemas, except_names): (Vec<_>, Vec<_>) = template.layout.exceptions().unzip();
+    let parameters: [&(dyn ToSql + Sync); 14] = [
+        &tables.iter().map(|table| &table.schema).collect::<Vec<_>>(),
+        &tables.iter().map(|table| &table.name).collect::<Vec<_>>(),
+        &tables.iter().map(|table| table.is_wildcard).collect::<Vec<_>>(),
+        &tables.iter().map(|table| &table.key_column).collect::<Vec<_>>(),
+        &except_schemas,
+        &except_names,
+        &names.trigger(),
+        &names.key_trigger(),
+        &names.plain("guard"),
+        &names.plain(CONDITION),
+        &names.plain(CHECK_KEY),
+        &template.condition(),
+        &template.mode_argument(),
+        &HAS_CLAIM,
+    ];
+    reader.prepared(&SQL, &parameters).await
 }
 
 fn is_table(table: &GuardedTable) -> bool {
@@ -175,11 +227,12 @@ fn missing(layout: &Layout, tables: &[GuardedTable], schemas: &[&str]) -> Vec<Mi
 
 /// The shared tables that still have the guard, although they are no longer declared.
 pub(super) async fn undeclared(
-    client: &impl GenericClient,
+    reader: Reader<'_>,
     template: &GuardTemplate,
     declared: &[GuardedTable],
 ) -> Result<Vec<Oid>, BackendError> {
     let oids: Vec<Oid> = declared.iter().map(|table| table.oid).collect();
-    let rows = client.query(&template.undeclared_tables("$1"), &[&oids]).await;
+    let rows =
+        reader.client.query_typed(&template.undeclared_tables("$1"), &[(&oids, Type::OID_ARRAY)]).await;
     Ok(rows.map_err(|error| sql_error(&error))?.iter().map(|row| row.get("oid")).collect())
 }

@@ -106,17 +106,28 @@ impl GuardTemplate {
         pairs
     }
 
+    /// The first argument of a shared table's trigger. It makes a change of mode or `sharedWith` replace each
+    /// trigger, which waits for the table's open writes.
+    pub(super) fn mode_argument(&self) -> Option<String> {
+        self.layout.is_shared.then(|| format!("{:?} {}", self.mode, self.layout.shared_with_hash()))
+    }
+
+    /// The function in the trigger's condition, if it has one.
+    pub(super) fn condition(&self) -> Option<String> {
+        self.has_other_writers().then(|| self.names.object(CONDITION))
+    }
+
+    /// Equal for two templates only if their canaries differ in nothing but their names.
+    pub(super) fn canary_kind(&self) -> String {
+        format!("{:?}", Self { names: ObjectNames::new("", "", ""), ..self.clone() }.for_canary())
+    }
+
     /// Renders a template in one pass. `extra` holds SQL fragments for placeholders of this template alone.
     pub(super) fn fill(&self, template: &str, extra: &[(&str, String)]) -> String {
         let names = &self.names;
-        // The argument makes a change of mode or `sharedWith` replace each trigger, which waits for the table's
-        // open writes.
-        let mode_argument =
-            self.layout.is_shared.then(|| format!("{:?} {}", self.mode, self.layout.shared_with_hash()));
-        let condition = self.has_other_writers().then(|| names.object(CONDITION));
         let settings = [
-            ("@mode_argument@", nullable_text(mode_argument.as_deref())),
-            ("@declared_condition@", nullable_text(condition.as_deref())),
+            ("@mode_argument@", nullable_text(self.mode_argument().as_deref())),
+            ("@declared_condition@", nullable_text(self.condition().as_deref())),
             ("@has_keys@", self.has_keys().to_string()),
             ("@trigger_name@", escape_literal(&names.trigger())),
             ("@key_trigger_name@", escape_literal(&names.key_trigger())),

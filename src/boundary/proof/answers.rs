@@ -83,6 +83,13 @@ impl ProbeResults {
         }
     }
 
+    /// Whether every probe that applies has passed.
+    pub(crate) fn are_passed(&self) -> bool {
+        self.outcomes
+            .iter()
+            .all(|(_, outcome)| matches!(outcome, Outcome::Passed | Outcome::NotApplicable(_)))
+    }
+
     /// The worst outcome of a probe, if one was recorded. A refusal of the owner ranks highest, because no
     /// limit can cover it.
     pub fn of(&self, probe: Probe) -> Option<&Outcome> {

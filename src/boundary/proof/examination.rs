@@ -84,7 +84,7 @@ impl Examination {
 }
 
 /// The guard of another boundary.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct OtherGuard {
     /// `namespace/name` of the boundary that it was installed for.
     pub boundary: String,

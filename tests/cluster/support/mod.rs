@@ -4,7 +4,7 @@ pub mod browser;
 pub mod lab;
 pub mod lease;
 pub mod plane;
-pub mod proxy;
 pub mod requests;
 
+pub use crate::common::proxy;
 pub use lab::Lab;

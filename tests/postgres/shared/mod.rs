@@ -6,7 +6,7 @@ mod lifecycle;
 mod proof;
 mod race;
 mod tables;
-mod world;
+pub mod world;
 
 pub use proof::every_layout_is_proven_on;
 

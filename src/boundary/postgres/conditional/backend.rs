@@ -1,8 +1,9 @@
 //! The `Backend` implementation for an application's own conditional update.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use tokio::time::Instant;
 
 use super::{
     canary::{PreparedSession, RowCanary},
@@ -11,22 +12,18 @@ use super::{
     table,
 };
 use crate::{
-    api::{
-        ConditionalUpdate, ConnectionSpec, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch,
-    },
+    api::{ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch},
     boundary::{
-        access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation},
+        access::ConnectionSource,
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, QueuedReport, Urgency},
         error::BackendError,
         fence::{Activation, Owner},
         postgres::{
             bypass,
-            connections::SharedConnections,
+            database::Database,
             guard,
             layout::Layout,
             names::{BoundaryRef, ObjectNames},
-            other_guards,
-            poll::Poller,
             server,
             session::{ConnectionConfig, Session},
             snapshot::PolledBoundary,
@@ -44,12 +41,11 @@ use crate::{
 /// A boundary whose guard is in the application's statement.
 #[derive(Clone)]
 pub struct Conditional {
-    access: Connector,
+    database: Arc<Database>,
     names: ObjectNames,
     spec: PostgresBoundary,
     declared: ConditionalUpdate,
     writes: WritesPerEpoch,
-    poller: Poller,
 }
 
 impl fmt::Debug for Conditional {
@@ -68,26 +64,18 @@ impl Conditional {
         writes: WritesPerEpoch,
     ) -> Self {
         Self {
-            access: access.into(),
+            database: Database::new(access.into()),
             names: ObjectNames::new(id.namespace, id.boundary, id.lock),
             spec,
             declared,
             writes,
-            poller: Poller::default(),
         }
     }
 
-    /// Connects with the boundary's `spec.connection`, if it has one.
+    /// Reaches the database through what the operator's boundaries with the same settings share.
     #[must_use]
-    pub(crate) fn with_connection_spec(mut self, spec: Option<&ConnectionSpec>) -> Self {
-        self.access = self.access.with_spec(spec);
-        self
-    }
-
-    /// Shares the connections for catalogue checks with other boundaries.
-    #[must_use]
-    pub(crate) fn with_connections(mut self, connections: &SharedConnections) -> Self {
-        self.poller = connections.poller.clone();
+    pub(crate) fn with_database(mut self, database: Arc<Database>) -> Self {
+        self.database = database;
         self
     }
 
@@ -108,7 +96,7 @@ impl Conditional {
         }
     }
 
-    async fn run_examination(&self) -> Result<Report, ExamineError> {
+    async fn run_examination(&self, since: Instant) -> Result<Report, ExamineError> {
         let statement = statement::parse(&self.declared, &self.spec.tables, self.writes)
             .map_err(|reason| field_error(format_args!(".statement: {reason}")))?;
         if self.writes == WritesPerEpoch::Sequenced {
@@ -126,14 +114,18 @@ impl Conditional {
                     .into(),
             )
         })?;
-        let target = self.access.connection_config().await?;
-        let session = target.connect_to_examine().await?;
+        // The session is not reused afterwards, because the application's triggers may have changed its state.
+        let (primary, session) = self.database.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
         let polled = self.polled();
         let template = &polled.template;
-        let installed = guard::read_without_canary(&session.client, template).await?;
+        let installed = guard::read_without_canary(session.reader(), template).await?;
         installed.require_tables().map_err(ExamineError::VoidsProof)?;
-        self.poller.record_examined(&polled, &session, &installed).await.map_err(bypass::audit_failed)?;
+        self.database
+            .poller
+            .record_examined(&polled, &session, &installed)
+            .await
+            .map_err(bypass::audit_failed)?;
         let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
         let table = installed
             .tables
@@ -143,7 +135,7 @@ impl Conditional {
 
         let column = table::fence_column(&session, table, &self.declared).await?;
         let (bypasses, epoch_writers) = self
-            .find_bypasses(&session, template, &installed, &statement)
+            .find_bypasses(&session, since, template, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
         let mut examination =
@@ -157,14 +149,14 @@ impl Conditional {
             );
             examination.limits.push(NamedLimit { name: LimitName::EpochNotBounded, detail });
         }
-        let trigger = match self.inspect(&session, &installed, &statement, &mut examination).await {
+        let trigger = match self.inspect(&session, since, &installed, &statement, &mut examination).await {
             Ok(trigger) => trigger,
             Err(error) => {
                 return Report::from(examination)
                     .interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
             }
         };
-        match self.probe(&target, &session, &installed, &statement, &column, writer).await {
+        match self.probe(&primary.config, &session, &installed, &statement, &column, writer).await {
             Ok((answers, probed)) => {
                 examination.answers = Some(answers);
                 examination
@@ -185,6 +177,7 @@ impl Conditional {
     async fn inspect(
         &self,
         session: &Session,
+        since: Instant,
         installed: &guard::InstalledGuard,
         statement: &Statement,
         examination: &mut Examination,
@@ -202,7 +195,7 @@ impl Conditional {
              this yourself"
                 .to_owned(),
         );
-        examination.others = other_guards::list(session, &self.names).await?;
+        examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
         examination.guard = table::digest(session, &installed.tables, &self.declared).await?;
         let written: Vec<_> =
             installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
@@ -213,12 +206,15 @@ impl Conditional {
     async fn find_bypasses(
         &self,
         session: &Session,
+        since: Instant,
         template: &GuardTemplate,
         installed: &guard::InstalledGuard,
         statement: &Statement,
     ) -> Result<(Vec<Bypass>, Vec<String>), BackendError> {
+        let facts = self.database.facts(session, since).await?;
         let mut access =
-            bypass::read(session, template, &self.spec, installed, Some(other_writers::WRITE_GRANTS)).await?;
+            bypass::read(session, &facts, template, &self.spec, installed, Some(other_writers::WRITE_GRANTS))
+                .await?;
         let paths = other_writers::read(
             session,
             &installed.tables,
@@ -312,11 +308,19 @@ impl Backend for Conditional {
         self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
     }
 
-    fn report<'a>(&'a self, _: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
-        self.run_examination().boxed()
+    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+        self.queue_report(request, Urgency::Routine).flatten().boxed()
+    }
+
+    fn queue_report<'a>(
+        &'a self,
+        _: &'a ExamineRequest,
+        urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedReport<'a>> {
+        self.database.queue_examination(urgency, |since| self.run_examination(since)).boxed()
     }
 
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(self.poller.clone().follow(self.access.clone(), self.polled(), on_change).boxed())
+        Some(self.database.follow(self.polled(), on_change))
     }
 }

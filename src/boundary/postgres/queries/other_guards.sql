@@ -1,13 +1,13 @@
--- The guard triggers other than $1 whose fence this role may read.
--- $2: the schema, $3: the prefix of trigger names, $4: the maximum number of rows.
+-- The guard triggers whose fence this role may read.
+-- $1: the schema, $2: the prefix of trigger names, $3: the maximum number of rows.
 select t.tgname::text as name, array_agg(t.tgrelid::regclass::text order by t.tgrelid) as tables
 from pg_trigger t
 join pg_class c on c.oid = t.tgrelid
 join pg_namespace n on n.oid = c.relnamespace
-join pg_namespace s on s.nspname = $2
-join pg_class f on f.relnamespace = s.oid and f.relname = substr(t.tgname, length($3::text) + 1) || '_fence'
-where starts_with(t.tgname::text, $3) and t.tgname <> $1 and not t.tgisinternal and n.nspname <> $2
+join pg_namespace s on s.nspname = $1
+join pg_class f on f.relnamespace = s.oid and f.relname = substr(t.tgname, length($2::text) + 1) || '_fence'
+where starts_with(t.tgname::text, $2) and not t.tgisinternal and n.nspname <> $1
   and t.tgparentid = 0 and t.tgenabled <> 'D' and has_table_privilege(f.oid, 'select')
 group by t.tgname
 order by t.tgname
-limit $4
+limit $3

@@ -1,7 +1,8 @@
--- $1: writerRoles. $2: exemptRoles. These columns of pg_stat_activity need no privilege.
+-- $1: writerRoles. $2: exemptRoles. $3 to $5: the sequences last_login, writer_seen and exempt_seen.
+-- These columns of pg_stat_activity need no privilege.
 with role as (
   select oid, rolname::text as name, rolsuper, hashnameextended(rolname, 0) as hash,
-         hashnameextended(rolname, 0) = (select pg_sequence_last_value(@last_login_oid@)) as wrote
+         hashnameextended(rolname, 0) = (select pg_sequence_last_value($3::text::regclass)) as wrote
     from pg_roles),
 login as (
   select * from role
@@ -15,6 +16,6 @@ uses as (
    where r.name = any($1) or r.name = any($2) or r.oid = 10 and r.wrote)
 select (select min(name) from uses where is_writer and (is_direct or login not in (select login from uses where not is_writer))) as writer_now,
        (select min(name) from uses where not is_writer) as exempt_now,
-       (select min(name) from role where (name = any($2) or oid = 10) and hash = pg_sequence_last_value(@exempt_seen_oid@)) as exempt_recorded,
+       (select min(name) from role where (name = any($2) or oid = 10) and hash = pg_sequence_last_value($5::text::regclass)) as exempt_recorded,
        -- NULL: no writer is recorded.
-       pg_sequence_last_value(@writer_seen_oid@) in (select hash from role where name = any($1) union all select 0) as is_recorded_writer_listed
+       pg_sequence_last_value($4::text::regclass) in (select hash from role where name = any($1) union all select 0) as is_recorded_writer_listed

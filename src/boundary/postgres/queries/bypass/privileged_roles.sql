@@ -6,7 +6,7 @@ with recursive privilege(role, description) as (
   select a.grantee, 'may take the fence in an owner''s place (execute on ' || p.proname || ')'
   from pg_proc p join pg_namespace n on n.oid = p.pronamespace
   cross join lateral aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a
-  where n.nspname = $2 and p.proname::text = any($6) and a.grantee <> p.proowner
+  where n.nspname = $2 and p.proname = any($6::text[]::name[]) and a.grantee <> p.proowner
     and a.grantee not in (select oid from pg_roles where rolname::text = any($5))
 ),
 @membership@,

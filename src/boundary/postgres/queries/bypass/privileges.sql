@@ -20,22 +20,22 @@ from pg_namespace n where n.oid in (select relnamespace from pg_class where oid 
 union all
 select c.relowner, 'owns ' || c.oid::regclass
 from pg_class c join pg_namespace n on n.oid = c.relnamespace
-where n.nspname = $2 and c.relname::text = any($3)
+where n.nspname = $2 and c.relname = any($3::text[]::name[])
 union all
 select a.grantee, 'may change the fence (' || lower(a.privilege_type) || ' on ' || c.oid::regclass || ')'
 from pg_class c join pg_namespace n on n.oid = c.relnamespace cross join lateral aclexplode(c.relacl) a
-where n.nspname = $2 and c.relname::text = any($3) and a.grantee <> c.relowner
+where n.nspname = $2 and c.relname = any($3::text[]::name[]) and a.grantee <> c.relowner
   and a.privilege_type in ('INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'TRIGGER', 'USAGE')
 union all
 select a.grantee, 'may change the fence (update of a column of ' || c.oid::regclass || ')'
 from pg_class c join pg_namespace n on n.oid = c.relnamespace
 join pg_attribute t on t.attrelid = c.oid cross join lateral aclexplode(t.attacl) a
-where n.nspname = $2 and c.relname::text = any($3) and a.privilege_type in ('INSERT', 'UPDATE')
+where n.nspname = $2 and c.relname = any($3::text[]::name[]) and a.privilege_type in ('INSERT', 'UPDATE')
 union all
 select a.grantee, 'may activate epochs (execute on ' || p.proname || ')'
 from pg_proc p join pg_namespace n on n.oid = p.pronamespace
 cross join lateral aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a
-where n.nspname = $2 and p.proname::text = any($4) and a.grantee <> p.proowner
+where n.nspname = $2 and p.proname = any($4::text[]::name[]) and a.grantee <> p.proowner
   -- Every writer calls the trigger's condition.
   and p.prorettype <> 'boolean'::regtype
 union all
@@ -45,4 +45,4 @@ where c.oid = any($1) and a.privilege_type = 'TRIGGER' and a.grantee <> c.relown
 union all
 select p.proowner, 'owns function ' || p.proname
 from pg_proc p join pg_namespace n on n.oid = p.pronamespace
-where n.nspname = $2 and p.proname::text = any($4)
+where n.nspname = $2 and p.proname = any($4::text[]::name[])

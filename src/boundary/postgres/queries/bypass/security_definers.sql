@@ -1,5 +1,5 @@
 -- Functions that run as a role which can bypass the guard, with a writer and another role that can use each.
--- $1 to $4: as in privileges.sql, $5: the writers.
+-- $1 to $4: as in privileges.sql, $5: the writers, $6: the SECURITY DEFINER functions.
 with recursive privilege(role, description) as (@privileges@),
 @membership@,
 owner as materialized (
@@ -10,9 +10,7 @@ owner as materialized (
 definer as materialized (
   select p.oid, p.proowner, p.proacl, p.proname, n.nspname, n.nspacl, n.nspowner
   from pg_proc p join pg_namespace n on n.oid = p.pronamespace join owner o on o.oid = p.proowner
-  where p.prosecdef and n.nspname not in ('pg_catalog', 'information_schema')
-    and (n.nspname <> $2
-      or p.proowner not in (n.nspowner, (select oid from pg_roles where rolname = current_user)))
+  where p.oid = any($6)
 ),
 -- A role uses a function by calling it, or by firing it as a trigger, which needs no EXECUTE. Each route
 -- needs the privileges of one or two grantees; 0 is PUBLIC.

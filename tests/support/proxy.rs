@@ -1,4 +1,4 @@
-//! A TCP proxy that can silently drop connections, as load balancers do with idle ones.
+//! A TCP proxy that can silently drop connections, as load balancers do with idle ones, or lead new ones elsewhere.
 
 use std::{
     net::SocketAddr,
@@ -23,6 +23,8 @@ pub struct Proxy {
     refuses: Arc<AtomicBool>,
     /// Whether data from clients is held back.
     holds: watch::Sender<bool>,
+    /// Replaces the targets for new connections.
+    redirected: watch::Sender<Option<SocketAddr>>,
     accepting: tokio::task::JoinHandle<()>,
 }
 
@@ -41,17 +43,24 @@ impl Proxy {
         let refused = Arc::clone(&refuses);
         let holds = watch::Sender::new(false);
         let held = holds.subscribe();
+        let (redirected, redirection) = watch::channel(None);
         let accepting = tokio::spawn(async move {
             let mut next = targets.into_iter().cycle();
             while let (Ok((client, _)), Some(target)) = (listener.accept().await, next.next()) {
                 if refused.load(Ordering::Relaxed) {
                     continue;
                 }
+                let target = redirection.borrow().unwrap_or(target);
                 let Ok(server) = TcpStream::connect(target).await else { continue };
                 tokio::spawn(pipe(client, server, generations.subscribe(), held.clone()));
             }
         });
-        Self { address, generation, refuses, holds, accepting }
+        Self { address, generation, refuses, holds, redirected, accepting }
+    }
+
+    /// Leads new connections to another target. Existing ones keep working.
+    pub fn redirect(&self, target: SocketAddr) {
+        self.redirected.send_replace(Some(target));
     }
 
     /// Sets whether new connections are refused. Refusing also silently drops the existing ones.

@@ -1,0 +1,126 @@
+//! The connections of one credential (docs/design.md, Many boundaries in one database).
+//!
+//! A deposed primary keeps its connections and still calls itself primary, so an open connection does not show
+//! where the address leads now. Every operation therefore starts with a new connection, which simultaneous
+//! operations share, and reuses only sessions that have the same [identity](Session::identity).
+
+use std::{
+    cmp::Reverse,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::session::{ConnectionConfig, Session};
+use crate::boundary::{access::Connector, recent::RecentReads, report::ExamineError};
+
+/// How long a session stays open without work. It occupies a slot on the server, and blocks DROP DATABASE.
+const IDLE_TIME: Duration = Duration::from_secs(2);
+/// The time in which an open session must respond. A connection can die without being closed.
+const PING_TIMEOUT: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+struct Idle {
+    /// With the time at which each became idle. The one that was opened first comes last, and is used first: its
+    /// plans and caches make an examination several times cheaper.
+    sessions: Vec<(Instant, Session)>,
+    /// Whether that one stays open.
+    keeps_one: bool,
+}
+
+impl Idle {
+    fn close_expired(&mut self) {
+        let kept = self.sessions.pop_if(|_| self.keeps_one);
+        self.sessions.retain(|(since, _)| since.elapsed() < IDLE_TIME);
+        self.sessions.extend(kept);
+    }
+
+    /// Closes the sessions that cannot stand for a new one with this identity.
+    fn close_other_than(&mut self, identity: &str) {
+        self.sessions.retain(|(_, session)| *session.identity == *identity && !session.client.is_closed());
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Pool {
+    primary: RecentReads<(), Result<Arc<Primary>, ExamineError>>,
+    idle: Arc<Mutex<Idle>>,
+}
+
+/// The server that a new connection reached.
+pub(super) struct Primary {
+    pub(super) config: ConnectionConfig,
+    identity: Arc<str>,
+}
+
+impl Primary {
+    /// Whether an open session is equivalent to a new one.
+    pub(super) async fn accepts(&self, session: &Session) -> bool {
+        session.identity == self.identity
+            && tokio::time::timeout(PING_TIMEOUT, session.client.check_connection())
+                .await
+                .is_ok_and(|response| response.is_ok())
+    }
+}
+
+impl Pool {
+    /// Finds the server with the current Secret and a connection that was opened at or after `since`.
+    pub(super) async fn primary(
+        &self,
+        access: &Connector,
+        since: Instant,
+    ) -> Result<Arc<Primary>, ExamineError> {
+        let connect = async {
+            let config = access.connection_config().await?;
+            let session = config.with_generic_plans().connect_to_examine().await?;
+            let identity = Arc::clone(&session.identity);
+            self.idle.lock().close_other_than(&identity);
+            if self.idle.lock().sessions.is_empty() {
+                self.release(session);
+            }
+            Ok(Arc::new(Primary { config, identity }))
+        };
+        self.primary.get((), since, connect).await
+    }
+
+    /// Returns a session on that server. It closes when dropped, unless it is [released](Self::release).
+    pub(super) async fn session(&self, primary: &Primary) -> Result<Session, ExamineError> {
+        let idle = {
+            let mut idle = self.idle.lock();
+            idle.close_other_than(&primary.identity);
+            idle.sessions.pop()
+        };
+        if let Some((_, session)) = idle {
+            if primary.accepts(&session).await {
+                return Ok(session);
+            }
+            // The others have probably died with it.
+            self.idle.lock().sessions.clear();
+        }
+        primary.config.with_generic_plans().connect_to_examine().await
+    }
+
+    /// Offers a session for reuse. It must have no running query, open transaction, lock or changed setting.
+    pub(super) fn release(&self, session: Session) {
+        let mut idle = self.idle.lock();
+        idle.sessions.push((Instant::now(), session));
+        idle.sessions.sort_by_key(|(_, session)| Reverse(session.opened_at));
+        tokio::spawn(close_when_expired(Arc::downgrade(&self.idle)));
+    }
+
+    /// Sets whether one session stays open without work.
+    pub(super) fn keep_one(&self, keeps_one: bool) {
+        let mut idle = self.idle.lock();
+        idle.keeps_one = keeps_one;
+        idle.close_expired();
+    }
+}
+
+async fn close_when_expired(idle: Weak<Mutex<Idle>>) {
+    tokio::time::sleep(IDLE_TIME).await;
+    if let Some(idle) = idle.upgrade() {
+        idle.lock().close_expired();
+    }
+}

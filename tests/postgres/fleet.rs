@@ -1,0 +1,237 @@
+//! Boundaries that share a credential share connections and reads, and each keeps its own guarantees.
+
+use std::{
+    net::SocketAddr,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use fencedlock::{
+    api::GuardMode,
+    boundary::{Activation, Backend, postgres::Postgres},
+};
+use futures::future::join_all;
+
+use crate::{
+    changes::Follower,
+    common::{TIMEOUT, eventually, proxy::Proxy},
+    defects::TAKE_LOCK,
+    support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
+};
+
+const WRITE: &str = "update t set v = v";
+
+/// Boundaries `bN` of locks `lN` on tables `tN`, which reach the database as those of one operator do.
+async fn fleet(db: &Db, count: usize) -> Vec<Postgres> {
+    let first = db.boundary(GuardMode::Enforce);
+    let mut fleet = Vec::new();
+    for n in 0..count {
+        let table = format!("t{n}");
+        db.create_table(&table, "(id int)").await;
+        let boundary = db.named_boundary(
+            &format!("b{n}"),
+            &format!("l{n}"),
+            db.spec_of(&[&table]),
+            GuardMode::Enforce,
+            1,
+        );
+        fleet.push(boundary.with_database_of(&first));
+    }
+    fleet
+}
+
+async fn activate_all(fleet: &[Postgres], epoch: u64) {
+    for boundary in fleet {
+        assert_eq!(activate(boundary, epoch, "a").await, Activation::Activated);
+    }
+}
+
+/// The start of the names of a boundary's objects.
+fn base(n: usize) -> String {
+    fencedlock::boundary::postgres::trigger("team", &format!("b{n}"), "").replacen('_', ".", 1)
+}
+
+async fn sessions_so_far(db: &Db) -> u32 {
+    db.until_disconnected(&db.operator).await;
+    let sql = "select sessions from pg_stat_database where datname = current_database()";
+    text(&db.admin, sql).await.parse().unwrap()
+}
+
+fn local(port: u16) -> SocketAddr {
+    ([127, 0, 0, 1], port).into()
+}
+
+/// A fenced boundary that reaches its database through a proxy.
+async fn behind_proxy(db: Db) -> (Db, Proxy, Postgres) {
+    let (port, proxy) = (db.port, Proxy::to(local(db.port)).await);
+    let proxied = Db { port: proxy.address.port(), ..db };
+    let boundary = proxied.fenced(1, "a").await;
+    (Db { port, ..proxied }, proxy, boundary)
+}
+
+#[tokio::test]
+async fn simultaneous_takeovers_and_examinations_share_connections_and_a_canary() {
+    const COUNT: usize = 16;
+    let db = Db::new().await;
+    let fleet = fleet(&db, COUNT).await;
+    activate_all(&fleet, 1).await;
+
+    // Repeated if necessary, because an operation that is slow counts as blocked and shares less.
+    let epochs = AtomicU64::new(2);
+    eventually("fewer connections than takeovers", async || {
+        let (before, epoch) = (sessions_so_far(&db).await, epochs.fetch_add(1, Ordering::Relaxed));
+        let take_over = async |boundary: &Postgres| {
+            boundary.observe().await.unwrap();
+            activate(boundary, epoch, "b").await
+        };
+        assert_eq!(join_all(fleet.iter().map(take_over)).await, [const { Activation::Activated }; COUNT]);
+        sessions_so_far(&db).await - before < COUNT as u32
+    })
+    .await;
+    eventually("fewer canaries than proofs", async || {
+        let start = text(&db.admin, "select now()").await;
+        let examinations = join_all(fleet.iter().map(examine)).await;
+        assert!(examinations.iter().all(is_proven), "{examinations:#?}");
+        assert_eq!(examinations[0].others.len(), COUNT - 1);
+        let probed = |n| format!("select from {}_canary_fence where activated_at > '{start}'", base(n));
+        let probed = (0..COUNT).map(probed).collect::<Vec<_>>().join(" union all ");
+        (1..=COUNT / 2).contains(&db.admin.query(&probed, &[]).await.unwrap().len())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_canary_counts_only_for_identical_guards_and_only_if_it_passed() {
+    let db = Db::new().await;
+    let mut fleet = fleet(&db, 5).await;
+    // Only a canary finds this defect.
+    fleet[3] = fleet[3]
+        .clone()
+        .with_defect(TAKE_LOCK, "")
+        .with_defect("coalesce(pg_sequence_last_value(@let_in_oid@), 1)", "1");
+    activate_all(&fleet, 1).await;
+    let damage = format!(
+        "revoke insert on {}_canary_thing from {}; alter table t4 disable trigger user",
+        base(0),
+        db.writer
+    );
+    db.admin.batch_execute(&damage).await.unwrap();
+    let examinations = join_all(fleet.iter().map(examine)).await;
+    let proven: Vec<_> = examinations.iter().map(is_proven).collect();
+    // The first has a damaged canary, and is proven only if another one ran before it.
+    assert_eq!(proven[1..], [true, true, false, false], "{examinations:#?}");
+}
+
+#[tokio::test]
+async fn blocked_activations_do_not_delay_another_lock() {
+    let db = Db::new().await;
+    let fleet = fleet(&db, 9).await;
+    activate_all(&fleet, 1).await;
+    let (healthy, blocked) = fleet.split_last().unwrap();
+    let stalled = db.session("postgres").await;
+    let locks = (0..blocked.len()).map(|n| format!("{}_fence", base(n))).collect::<Vec<_>>().join(", ");
+    // Even their fences cannot be read.
+    stalled.batch_execute(&format!("begin; lock table {locks}")).await.unwrap();
+    let other_lock = async {
+        let waiting = format!(
+            "select count(*) from pg_stat_activity where usename = '{}' and wait_event_type = 'Lock'",
+            db.operator
+        );
+        until(&db.admin, &waiting, &blocked.len().to_string()).await;
+        assert_eq!(activate(healthy, 2, "b").await, Activation::Activated);
+        stalled.batch_execute("rollback").await.unwrap();
+    };
+    let (outcomes, ()) = tokio::join!(join_all(blocked.iter().map(|one| activate(one, 2, "b"))), other_lock);
+    assert!(outcomes.iter().all(|outcome| *outcome == Activation::Activated), "{outcomes:?}");
+}
+
+/// The address moves to a promoted standby, while connections to the former primary stay open and can write.
+#[tokio::test]
+async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_primary_is_writable() {
+    let server = Server::start("split", &["wal_level=replica", "max_wal_senders=4"]);
+    let (db, proxy, boundary) = behind_proxy(Db::on(&server).await).await;
+    let before = examine(&boundary).await;
+    let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
+    let port: u16 = ready.strip_prefix("ready ").unwrap().parse().unwrap();
+    let on = |port: u16, role: &str| db.url(role).replace(&db.port.to_string(), &port.to_string());
+    assert_eq!(text(&connect(&on(port, "postgres")).await, "select pg_promote()").await, "t");
+    let former_owner = connect(&on(port, &db.writer)).await;
+    former_owner.batch_execute(&format!("set fencedlock.claim = '{}'", claim(1, "a"))).await.unwrap();
+    let mut follower = Follower::settled(&db, &boundary).await;
+
+    // The defect: an activation on a connection that was opened before the address moved.
+    let kept = connect(&on(proxy.address.port(), &db.operator)).await;
+    assert_eq!(activate(&boundary, 2, "b").await, Activation::Activated);
+    proxy.redirect(local(port));
+    let function = fencedlock::boundary::postgres::trigger("team", "db", "").replacen('_', ".", 1);
+    assert_eq!(text(&kept, "select pg_is_in_recovery()").await, "f");
+    assert_eq!(text(&kept, &format!("select {function}_activate(3, 'c')")).await, "activated");
+    assert_eq!(sqlstate(&former_owner, WRITE).await, "ok");
+
+    assert_eq!(boundary.observe().await.unwrap().fence.unwrap().epoch.get(), 1);
+    assert_eq!(activate(&boundary, 3, "c").await, Activation::Activated);
+    assert_eq!(sqlstate(&former_owner, WRITE).await, "FL002");
+    follower.expect_change("the other server").await;
+    assert_ne!(examine(&boundary).await.server, before.server);
+
+    proxy.redirect(local(db.port));
+    assert_eq!(activate(&boundary, 3, "c").await, Activation::Unchanged, "also without a fence read");
+    assert_eq!(examine(&boundary).await.server, before.server);
+}
+
+#[tokio::test]
+async fn a_connection_that_died_silently_is_replaced() {
+    let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
+    proxy.drop_silently();
+    let activation = tokio::time::timeout(TIMEOUT, activate(&boundary, 2, "b")).await;
+    assert_eq!(activation, Ok(Activation::Activated));
+    assert_eq!(sqlstate(&db.session_with_claim(&claim(1, "a")).await, WRITE).await, "FL002");
+}
+
+#[tokio::test]
+async fn a_connection_that_died_during_an_examination_does_not_keep_the_canary_locked() {
+    let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
+    let blocker = db.session("postgres").await;
+    blocker.batch_execute("begin; lock table t").await.unwrap();
+    let locks = "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database())";
+    tokio::select! {
+        examination = examine(&boundary) => panic!("{examination:?}"),
+        () = until(&db.admin, locks, "1") => proxy.drop_silently(),
+    }
+    blocker.batch_execute("rollback").await.unwrap();
+    until(&db.admin, locks, "0").await;
+    assert!(is_proven(&examine(&boundary).await));
+}
+
+#[tokio::test]
+async fn an_open_session_does_not_hide_a_changed_default() {
+    let db = Db::new().await;
+    let boundary = db.fenced(1, "a").await;
+    assert_eq!(examine(&boundary).await.not_durable, None);
+    db.admin
+        .batch_execute(&format!("alter database {} set synchronous_commit = off", db.name))
+        .await
+        .unwrap();
+    assert!(examine(&boundary).await.not_durable.is_some());
+}
+
+#[tokio::test]
+async fn one_session_checks_many_boundaries_and_reports_only_the_changed_one() {
+    let db = Db::new().await;
+    let fleet = fleet(&db, 12).await;
+    activate_all(&fleet, 5).await;
+    db.until_disconnected(&db.operator).await;
+    let mut followers: Vec<_> = fleet.iter().map(|boundary| Follower::new(boundary)).collect();
+    // A round has read the markers of all boundaries at once.
+    let sessions = format!(
+        "select count(*) <= 2 and bool_or(state = 'idle' and query like 'select 0 as position%union all%') \
+         from pg_stat_activity where usename = '{}'",
+        db.operator
+    );
+    until(&db.admin, &sessions, "t").await;
+    let restore = format!("update {0}_fence set epoch = 4; select setval('{0}_epoch', 4)", base(7));
+    db.admin.batch_execute(&restore).await.unwrap();
+    // The first one's future has run the checks so far.
+    followers.remove(0);
+    followers[6].expect_change("the lower epoch").await;
+    assert!(followers.iter().all(Follower::is_quiet));
+}
