@@ -7,6 +7,7 @@ use kube::{Api, Client};
 use redis::Value;
 
 use super::{
+    acl::Command,
     activate::{self, AdmittedOwner, FenceMove, FenceState, GrantChecker, GuardConfig},
     basis::PolledBasis,
     bypass, cluster,
@@ -164,7 +165,11 @@ impl Redis {
         session: &mut RedisSession,
     ) -> Result<Vec<bypass::UserPermissions>, RedisFailure> {
         let key = self.server_key(primary, session.info(&["server"]).await?.run_id());
-        let commands = self.shared.command_tables.get_or_default(key).read(session).await?;
+        let read = async {
+            let reply = session.query::<Vec<redis::Value>>(&args(["COMMAND"])).await?;
+            Ok::<_, RedisFailure>(Command::parse_all(&reply)?.into())
+        };
+        let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
         bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await
     }
 

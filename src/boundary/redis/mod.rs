@@ -21,7 +21,6 @@ mod basis;
 mod bypass;
 mod canary;
 mod cluster;
-mod command_table;
 mod connections;
 mod error;
 mod examine;

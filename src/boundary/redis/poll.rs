@@ -15,6 +15,7 @@ use super::{
     error::RedisFailure,
     names::password_hash,
     server::RedisSession,
+    shared_poll::Refused,
     snapshot::{self, Snapshot},
 };
 use crate::{
@@ -113,7 +114,15 @@ impl Redis {
             reported = unfenced;
             snapshot = match subscription.next_snapshot().await {
                 // An examination that saw something else may have reached another server, so reconnect.
-                Some(next) if !self.polled.is_unknown() => next,
+                // `MGET` reads a key of another type as missing, and the boundary's own read does not.
+                Some(Ok(next))
+                    if !self.polled.is_unknown() && (next.fence.is_persisted || !state.is_persisted) =>
+                {
+                    next
+                }
+                Some(Err(Refused)) => {
+                    return Err(RedisFailure::refused("the server refused the poll".to_owned()));
+                }
                 _ => return Ok(()),
             };
         }

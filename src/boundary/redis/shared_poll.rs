@@ -1,7 +1,7 @@
 //! One connection and one poll for all boundaries of a namespace that reach a primary with the same login.
 //!
 //! A boundary joins only after it has logged in and read its snapshot on a connection of its own. The shared
-//! poll reports no errors: a boundary that gets no snapshot connects again, and meets the error itself.
+//! poll reports only errors that void a proof. After any other, a boundary connects again and meets the error itself.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use super::{
     error::{Cause, RedisFailure},
     names::RedisNames,
     server::{RedisServer, RedisSession, args},
-    snapshot::{self, KeyRead, OtherUsers, Snapshot},
+    snapshot::{self, Fences, KeyRead, OtherUsers, ServerState, Snapshot},
 };
 
 /// The time between two rounds.
@@ -22,7 +22,10 @@ const PERIOD: Duration = Duration::from_secs(4);
 const SLOT_CHECKS: u32 = 4;
 
 /// A boundary's request for its snapshot of the next round.
-type Request = (RedisNames, oneshot::Sender<Snapshot>);
+type Request = (RedisNames, oneshot::Sender<Result<Snapshot, Refused>>);
+
+/// The server refused a read for a reason that voids the proof.
+pub(super) struct Refused;
 
 /// The poll of one primary. It runs for as long as it has subscriptions and its connection works.
 #[derive(Default)]
@@ -59,10 +62,15 @@ pub(super) struct Subscription {
 
 impl Subscription {
     /// Waits for the next round. Returns `None` if the poll has ended or could not read this boundary's fence.
-    pub(super) async fn next_snapshot(&self) -> Option<Snapshot> {
+    pub(super) async fn next_snapshot(&self) -> Option<Result<Snapshot, Refused>> {
         let (sender, snapshot) = oneshot::channel();
         self.requests.send((self.names.clone(), sender)).ok()?;
-        snapshot.await.ok()
+        tokio::select! {
+            biased;
+            snapshot = snapshot => snapshot.ok(),
+            // A request that is sent while the poll ends may never be dropped.
+            () = self.requests.closed() => None,
+        }
     }
 }
 
@@ -102,7 +110,7 @@ impl Poller {
                 () = collect => return,
                 is_primary = self.wait_for_round() => is_primary,
             };
-            if !is_primary || self.answer(requests).await.is_err() {
+            if !is_primary || !self.answer(requests).await {
                 return;
             }
         }
@@ -130,26 +138,46 @@ impl Poller {
         true
     }
 
-    async fn answer(&mut self, requests: Vec<Request>) -> Result<(), RedisFailure> {
+    /// Returns whether the poll can continue.
+    async fn answer(&mut self, requests: Vec<Request>) -> bool {
         let (locks, senders): (Vec<_>, Vec<_>) = requests.into_iter().unzip();
+        let (server, fences) = match self.read(&locks).await {
+            Ok(read) => read,
+            Err(error) => {
+                for sender in senders.into_iter().filter(|_| error.voids_proof()) {
+                    drop(sender.send(Err(Refused)));
+                }
+                return false;
+            }
+        };
+        // The boundary whose key it was may have left.
+        if let Some((names, _)) = locks.iter().zip(&fences).find(|(_, fence)| fence.is_ok()) {
+            self.idle_key = names.key("never");
+        }
+        for (sender, fence) in senders.into_iter().zip(fences) {
+            // The boundary may have left since its request.
+            match fence {
+                Ok(fence) => drop(sender.send(Ok(Snapshot { server: server.clone(), fence }))),
+                Err(error) if error.voids_proof() => drop(sender.send(Err(Refused))),
+                Err(_) => {}
+            }
+        }
+        true
+    }
+
+    async fn read(&mut self, locks: &[RedisNames]) -> Result<(ServerState, Fences), RedisFailure> {
         let tries_mget = locks.len() > 1 && !self.in_cluster && self.mget_denied_under.is_none();
         let key_read = if tries_mget { KeyRead::Together } else { KeyRead::Separately };
-        let (server, fences) = match snapshot::read(&self.server, &mut self.session, &locks, key_read).await {
+        let (server, fences) = match snapshot::read(&self.server, &mut self.session, locks, key_read).await {
             Err(error) if tries_mget && error.driver_cause().is_some_and(Cause::is_command_unavailable) => {
                 let (server, fences) =
-                    snapshot::read(&self.server, &mut self.session, &locks, KeyRead::Separately).await?;
+                    snapshot::read(&self.server, &mut self.session, locks, KeyRead::Separately).await?;
                 self.mget_denied_under = Some(Arc::clone(&server.other_users));
                 (server, fences)
             }
             read => read?,
         };
         self.mget_denied_under.take_if(|users| *users != server.other_users);
-        for (sender, fence) in senders.into_iter().zip(fences) {
-            if let Ok(fence) = fence {
-                // The boundary may have left since its request.
-                drop(sender.send(Snapshot { server: server.clone(), fence }));
-            }
-        }
-        Ok(())
+        Ok((server, fences))
     }
 }

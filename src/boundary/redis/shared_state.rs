@@ -1,14 +1,9 @@
 //! The state that an operator's Redis backends share.
 
-use std::{
-    collections::HashMap,
-    hash::Hash,
-    sync::{Arc, Weak},
-};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
-
-use super::{basis::PolledBasis, command_table::CommandTable, shared_poll::SharedPoll};
+use super::{acl::Command, basis::PolledBasis, shared_poll::SharedPoll};
+use crate::boundary::{recent::RecentReads, weak_map::WeakMap};
 
 /// Boundaries share connections and replies only if they have equal keys.
 #[derive(PartialEq, Eq, Hash)]
@@ -27,26 +22,7 @@ pub struct SharedState {
     /// Connects each boundary's examinations with its poller, by namespace and name.
     pub(super) bases: WeakMap<(String, String), PolledBasis>,
     pub(super) polls: WeakMap<ServerKey, SharedPoll>,
-    pub(super) command_tables: WeakMap<ServerKey, CommandTable>,
-}
-
-/// Values that exist for as long as they are in use.
-pub(super) struct WeakMap<K, V>(Mutex<HashMap<K, Weak<V>>>);
-
-impl<K, V> Default for WeakMap<K, V> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
-
-impl<K: Eq + Hash, V: Default> WeakMap<K, V> {
-    pub(super) fn get_or_default(&self, key: K) -> Arc<V> {
-        let mut all = self.0.lock();
-        all.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let value = Arc::default();
-            all.retain(|_, value| value.strong_count() > 0);
-            all.insert(key, Arc::downgrade(&value));
-            value
-        })
-    }
+    /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server examined at once. Parsing it
+    /// for each of them would stall the operator.
+    pub(super) commands: RecentReads<ServerKey, Option<Arc<[Command]>>>,
 }

@@ -15,6 +15,9 @@ use super::{
 /// The rules of all users except owners and canaries, by name.
 pub(super) type OtherUsers = Arc<[(String, Value)]>;
 
+/// The fence of each lock, or why it could not be read.
+pub(super) type Fences = Vec<Result<FenceState, RedisFailure>>;
+
 /// The state that is the same for all boundaries on a primary.
 #[derive(Clone)]
 pub(super) struct ServerState {
@@ -55,7 +58,7 @@ pub(super) async fn read(
     session: &mut RedisSession,
     locks: &[RedisNames],
     key_read: KeyRead,
-) -> Result<(ServerState, Vec<Result<FenceState, RedisFailure>>), RedisFailure> {
+) -> Result<(ServerState, Fences), RedisFailure> {
     let topology = session.topology().await?;
     let keys = locks.iter().flat_map(RedisNames::fence_keys).collect();
     let (values, users) = read_keys_and_users(session, keys, key_read).await?;
