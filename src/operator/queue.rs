@@ -4,7 +4,10 @@
 use std::{
     collections::{BTreeSet, HashMap},
     fmt,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
@@ -14,6 +17,9 @@ use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::objects::key::Key;
+
+/// The time for which a due object must have waited to count as a backlog.
+const BACKLOG_AGE: Duration = Duration::from_millis(100);
 
 /// The delay before an object is requeued. `None` waits for the next event.
 pub(super) type RequeueAfter = Option<Duration>;
@@ -26,6 +32,8 @@ pub(super) struct Queue(Arc<QueueState>);
 struct QueueState {
     schedule: Mutex<Schedule>,
     changed: Notify,
+    /// The number of reconciles in [`Queue::while_idle`].
+    idle: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -96,6 +104,39 @@ impl Queue {
         self.push_all([key]);
     }
 
+    /// Queues an object ahead of those that are already due.
+    pub(super) fn push_first(&self, key: &Key) {
+        let mut schedule = self.0.schedule.lock();
+        let first = schedule.order.first().map_or_else(Instant::now, |(at, _)| Instant::now().min(*at));
+        schedule.insert(key, first.checked_sub(Duration::from_nanos(1)).unwrap_or(first));
+        self.0.changed.notify_one();
+    }
+
+    /// Whether an object is due, and waits for a place among the running reconciles.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.0.schedule.lock().order.first().is_some_and(|(at, _)| at.elapsed() > BACKLOG_AGE)
+    }
+
+    /// Queues an object to be reconciled after a delay, unless it is due earlier.
+    pub(super) fn push_after(&self, key: &Key, delay: Duration) {
+        self.0.schedule.lock().insert(key, Instant::now() + delay);
+        self.0.changed.notify_one();
+    }
+
+    /// Awaits something slow within a reconcile, which meanwhile does not count towards the concurrency.
+    pub(super) async fn while_idle<T>(&self, wait: impl Future<Output = T>) -> T {
+        struct Idle<'a>(&'a AtomicUsize);
+        impl Drop for Idle<'_> {
+            fn drop(&mut self) {
+                self.0.fetch_sub(1, Ordering::Relaxed);
+            }
+        }
+        self.0.idle.fetch_add(1, Ordering::Relaxed);
+        let _idle = Idle(&self.0.idle);
+        self.0.changed.notify_one();
+        wait.await
+    }
+
     /// Queues several objects.
     pub(super) fn push_all<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) {
         let now = Instant::now();
@@ -124,7 +165,7 @@ impl Queue {
     {
         let mut running = FuturesUnordered::new();
         while !stop.is_cancelled() {
-            let next = if running.len() < concurrency {
+            let next = if running.len() < concurrency + self.0.idle.load(Ordering::Relaxed) {
                 self.0.schedule.lock().pop_due(Instant::now())
             } else {
                 Err(None)
@@ -217,6 +258,35 @@ mod tests {
             [("a".into(), Duration::ZERO), ("b".into(), SECOND)]
         );
         assert_eq!(queue.0.schedule.lock().pop_due(Instant::now()), Err(None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn objects_can_be_pushed_first_or_for_later() {
+        let queue = Queue::default();
+        queue.push_after(&key("a"), SECOND * 5);
+        queue.push_all(&[key("b"), key("c")]);
+        assert!(!queue.has_backlog());
+        tokio::time::sleep(SECOND).await;
+        assert!(queue.has_backlog());
+        queue.push_first(&key("c"));
+        assert_eq!(
+            run_reconciles(&queue, 1, 3, SECOND, None).await,
+            [("c".into(), Duration::ZERO), ("b".into(), SECOND), ("a".into(), SECOND * 4)]
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_reconcile_leaves_its_place_to_another() {
+        let (queue, stop) = (Queue::default(), CancellationToken::new());
+        queue.push_all(&[key("a"), key("b")]);
+        let reconcile = async |key: Key| {
+            if key.name() == "a" {
+                queue.while_idle(stop.cancelled()).await;
+            }
+            stop.cancel();
+            None
+        };
+        assert!(tokio::time::timeout(SECOND, queue.run(1, &stop, reconcile)).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]

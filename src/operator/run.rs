@@ -161,6 +161,7 @@ async fn serve(
         _ = future::join(lock_reconciles, boundary_reconciles) => None,
         ended = watches.join_next() => ended,
     };
+    shard.events.flush().await;
     match ended {
         None | Some(Ok(())) if stop.is_cancelled() => Ok(()),
         Some(Err(error)) => Err(Stopped(error.to_string())),

@@ -123,6 +123,26 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
     }
 }
 
+/// Whether a decision changes nothing but the fence, by one epoch, for a grant of the last 30 s.
+pub(crate) fn only_reports_takeover(observed: &BoundarySnapshot<'_>, decision: &BoundaryDecision) -> bool {
+    let (Some(before), next) = (&observed.boundary.status, &decision.status) else { return false };
+    let grant = observed.lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
+    let is_recent =
+        grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
+    let fences = before.fence.as_ref().zip(next.fence.as_ref());
+    // The messages of conditions may name the epoch.
+    let rest = |status: &WriteBoundaryStatus| {
+        let mut rest = WriteBoundaryStatus { fence: None, ..status.clone() };
+        rest.conditions.iter_mut().for_each(|condition| condition.message.clear());
+        rest
+    };
+    is_recent
+        && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
+        && decision.announcements.is_empty()
+        && !decision.needs_reactivation
+        && rest(before) == rest(next)
+}
+
 /// The owner that the fence should admit: the active owner, or the pending owner once activated at this
 /// boundary.
 pub(crate) fn owner(lock: Option<&FencedLock>, is_activated: impl FnOnce(&Owner) -> bool) -> Option<Owner> {
@@ -473,6 +493,34 @@ mod tests {
             ..seen
         })
         .status
+    }
+
+    #[test]
+    fn only_the_next_epoch_of_a_recent_grant_may_be_reported_late() {
+        let since = "1970-01-01T00:00:00Z";
+        let grant =
+            json!({"epoch": 8, "holder": "x", "state": "Active", "since": since, "term": {"leaseUid": "u"}});
+        let lock: FencedLock =
+            serde_json::from_value(json!({"metadata": {"name": "a"}, "status": {"epoch": 8, "grant": grant},
+            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}}))
+            .unwrap();
+        let boundary = boundary("Postgres");
+        let may_wait = |second, status: serde_json::Value| {
+            let decision = BoundaryDecision {
+                status: serde_json::from_value(status).unwrap(),
+                announcements: Vec::new(),
+                needs_reactivation: false,
+                is_guard_proven: true,
+                until: None,
+            };
+            let now = Timestamp::from_second(second).unwrap();
+            only_reports_takeover(&BoundarySnapshot { now, ..observed(&boundary, &lock) }, &decision)
+        };
+        let fence = |epoch: u64| json!({"epoch": epoch, "holder": "x"});
+        assert!(may_wait(1, json!({"fence": fence(8)})));
+        assert!(!may_wait(30, json!({"fence": fence(8)})));
+        assert!(!may_wait(1, json!({"fence": fence(9)})) && !may_wait(1, json!({"fence": fence(6)})));
+        assert!(!may_wait(1, json!({"fence": fence(8), "verdict": "Violated"})));
     }
 
     /// Invariant 5: the takes of a lock with `epochs: Database` are its steady state.

@@ -34,9 +34,7 @@ pub(crate) fn gather<'a>(
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));
     let last = shard.proofs.last(boundary);
-    let orphans = last
-        .as_ref()
-        .map_or_else(Vec::new, |examined| orphans::among(shard, &examined.others, boundary.spec.type_));
+    let orphans = orphans::among(shard, &shard.proofs.guards_seen_by(boundary), boundary.spec.type_);
     let account = service_account::gather(shard, boundary);
     BoundarySnapshot {
         boundary,

@@ -23,8 +23,11 @@ fn trusted(name: &str, fence: &boundary::Fence) -> TrustedFence {
     TrustedFence { boundary: name.to_owned(), epoch: epoch.get(), holder }
 }
 
-/// The time that a reconcile waits for fence reads. A slower read requeues the lock when it completes.
-const READ_WAIT: Duration = Duration::from_millis(300);
+/// The time that a reconcile waits for fence reads. A slower read costs a status write without an owner, and requeues
+/// the lock when it completes.
+const READ_WAIT: Duration = Duration::from_secs(2);
+/// The part of that time for which it keeps its place among the running reconciles.
+const PROMPT_WAIT: Duration = Duration::from_millis(100);
 
 /// The maximum age of a fence read used for minting. It exceeds the backend timeout, so that the first result
 /// is still valid when the slowest one arrives.
@@ -65,7 +68,11 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, observed: &LockSnapshot) -> Readab
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
     let boundaries = start_reads(shard, observed);
     let keys: Vec<_> = boundaries.iter().map(|(_, object, _)| key_of(&**object)).collect();
-    shard.fence_reads.wait_until_idle(&keys, READ_WAIT).await;
+    shard.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
+    if keys.iter().any(|key| shard.fence_reads.is_running(key)) {
+        let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
+        shard.lock_queue.while_idle(shard.fence_reads.wait_until_idle(&keys, remaining)).await;
+    }
     let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
         let observation = match shard.fence_reads.peek(&key_of(&*object), &spec_version(&object)) {
@@ -111,10 +118,11 @@ fn observe(
     async move { with_timeout(timeout, backend.observe()).await.map(|observation| (started, observation)) }
 }
 
+/// Requeues a lock ahead of others, so that takeovers in progress end before further ones begin.
 pub(crate) fn waker(shard: &Arc<Shard>, lock: &Key) -> impl FnOnce() + Send + 'static {
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
-    move || queue.push(&lock)
+    move || queue.push_first(&lock)
 }
 
 pub(crate) async fn with_timeout<T>(

@@ -1,6 +1,6 @@
 //! Finds orphaned guards, whose WriteBoundary was deleted.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
     api::BoundaryType,
@@ -22,7 +22,7 @@ fn is_orphan(shard: &Shard, guard: &OtherGuard) -> bool {
 }
 
 /// The orphans among `guards`, which were found while examining a boundary of type `type_`.
-pub(crate) fn among(shard: &Shard, guards: &[OtherGuard], type_: BoundaryType) -> Vec<Orphan> {
+pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryType) -> Vec<Orphan> {
     guards.iter().filter(|guard| is_orphan(shard, guard)).filter_map(|guard| orphan(guard, type_)).collect()
 }
 
@@ -33,6 +33,6 @@ pub(crate) fn all(shard: &Shard) -> BTreeSet<String> {
         .other_guards()
         .into_iter()
         .filter(|guard| is_orphan(shard, guard))
-        .map(|guard| guard.boundary)
+        .map(|guard| guard.boundary.clone())
         .collect()
 }

@@ -19,7 +19,7 @@ use crate::{
         facts::{self, boundary::is_activated},
         metrics::ReconcileKind,
         objects::{
-            key::{Key, spec_version},
+            key::{Key, key_of, spec_version},
             parsed::Malformed,
         },
         queue::RequeueAfter,
@@ -95,6 +95,9 @@ async fn reconcile_boundary(
         // A drill result must include current permissions. The end of the read requeues this boundary.
         return Ok(next_proof);
     }
+    if shard.lock_queue.has_backlog() && decide::boundary::only_reports_takeover(&observed, &decision) {
+        return Ok(Some(TAKEOVER_REPORT_DELAY));
+    }
     let until_expiry = decision.until.map(wait_until);
     // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
     if !decision.needs_reactivation && !shard.proofs.may_record(boundary, &decision.status, observed.now) {
@@ -165,6 +168,9 @@ fn is_takeover_in_progress(lock: Option<&FencedLock>, now: Timestamp) -> bool {
     })
 }
 
+/// The delay of a status that only reports a takeover, while other locks wait for theirs.
+const TAKEOVER_REPORT_DELAY: Duration = Duration::from_secs(2);
+
 /// Collects finished examinations and coverage checks, and starts those that are due. Returns the requeue
 /// delay.
 fn drive_checks(
@@ -202,6 +208,7 @@ fn drive_checks(
         },
         is_keyed,
         timeout: shard.settings.proof_timeout,
+        is_current: specs_are_unchanged(shard, key, boundary, lock),
     };
     let (counts, next) = shard.proofs.drive(boundary, work, now, move || queue.push(&boundary_key));
     if let Some(counts) = counts {
@@ -215,6 +222,34 @@ fn drive_checks(
     let next = next.min(next_check.unwrap_or(Duration::MAX));
     // Add a margin, so that the due time has passed at the next reconcile.
     Some(next.saturating_add(Duration::from_millis(10)))
+}
+
+/// Builds the check that this replica still leads, and that the boundary and its lock still have these specs.
+fn specs_are_unchanged(
+    shard: &Arc<Shard>,
+    key: &Key,
+    boundary: &WriteBoundary,
+    lock: Option<&FencedLock>,
+) -> Box<dyn FnOnce() -> bool + Send> {
+    let key = key.clone();
+    let lock_key = key.sibling(&boundary.spec.lock_ref.name);
+    let lock_version = move |shard: &Shard, lock: &FencedLock| {
+        (
+            lock.metadata.uid.clone(),
+            lock.metadata.generation,
+            facts::lock::older_lock(shard, &key_of(lock), lock),
+        )
+    };
+    let versions = (Some(spec_version(boundary)), lock.map(|lock| lock_version(shard, lock)));
+    let shard = Arc::downgrade(shard);
+    Box::new(move || {
+        shard.upgrade().is_some_and(|shard| {
+            let boundary = shard.boundaries.get(&key).and_then(|cached| cached.object.ok());
+            let lock = shard.locks.get(&lock_key).and_then(|cached| cached.object.ok());
+            let now = (boundary.as_ref().map(spec_version), lock.map(|lock| lock_version(&shard, &lock)));
+            shard.is_leading() && now == versions
+        })
+    })
 }
 
 /// Builds the callback for changes that a backend detects.

@@ -13,6 +13,8 @@ use tokio::sync::Semaphore;
 use super::{
     background::{BackgroundJobs, JobFailure, Progress},
     guard_index::GuardIndex,
+    interner::Interner,
+    schedule::next_slot,
 };
 use crate::{
     api::{Coverage, LimitName, ProofSchedule, WriteBoundary, conditions::reason},
@@ -22,7 +24,7 @@ use crate::{
         queue::Queue,
     },
     verdict::{
-        coverage::{self, Permissions},
+        coverage::{self, Permissions, Writable},
         evidence::BoundaryFindings,
     },
 };
@@ -38,12 +40,24 @@ const PERMIT_TIME: Duration = Duration::from_secs(1);
 /// index yet.
 const WARM_UP: Duration = Duration::from_secs(5);
 
+/// Permissions whose targets are stored once, however many boundaries have the same writer role.
+type SharedPermissions = Arc<Permissions<Arc<Writable>>>;
+
+fn share(
+    Permissions { scope, writers, writable, exempt }: Permissions,
+    targets: &Interner<Writable>,
+) -> SharedPermissions {
+    let writable = writable.map(|all| all.into_iter().map(|target| targets.intern(target)).collect());
+    Arc::new(Permissions { scope, writers, writable, exempt })
+}
+
 /// The coverage checks of one shard.
 #[derive(Debug)]
 pub(crate) struct CoverageChecks {
     records: Mutex<HashMap<Key, CoverageRecord>>,
-    jobs: BackgroundJobs<Key, SpecVersion, Arc<Permissions>>,
+    jobs: BackgroundJobs<Key, SpecVersion, SharedPermissions>,
     permits: Arc<Semaphore>,
+    targets: Arc<Interner<Writable>>,
     pub(crate) guards: Arc<GuardIndex>,
 }
 
@@ -58,7 +72,9 @@ struct CoverageRecord {
     created_at: Instant,
     /// When the last read succeeded or, before that, when the record was created.
     read_at: Instant,
-    permissions: Option<Arc<Permissions>>,
+    /// When to read again if targets are uncovered.
+    recheck_at: Instant,
+    permissions: Option<SharedPermissions>,
     coverage: Option<Coverage>,
     /// The error of the latest read, if it failed.
     failure: Option<String>,
@@ -73,6 +89,7 @@ impl CoverageRecord {
             is_due: true,
             created_at: Instant::now(),
             read_at: Instant::now(),
+            recheck_at: Instant::now(),
             permissions: None,
             coverage: None,
             failure: None,
@@ -81,7 +98,11 @@ impl CoverageRecord {
 
     /// The time until the next read that nothing else triggers.
     fn recheck_after(&self) -> Option<Duration> {
-        self.coverage.as_ref()?.uncovered.as_ref().map(|_| RECHECK.saturating_sub(self.read_at.elapsed()))
+        self.coverage
+            .as_ref()?
+            .uncovered
+            .as_ref()
+            .map(|_| self.recheck_at.saturating_duration_since(Instant::now()))
     }
 }
 
@@ -91,6 +112,7 @@ impl CoverageChecks {
             records: Mutex::default(),
             jobs: BackgroundJobs::default(),
             permits: Arc::new(Semaphore::new(MAX_CONCURRENT)),
+            targets: Arc::default(),
             guards,
         }
     }
@@ -148,7 +170,7 @@ impl CoverageChecks {
         record.is_due = false;
         let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
         let mut read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
-        let permits = Arc::clone(&self.permits);
+        let (permits, targets) = (Arc::clone(&self.permits), Arc::clone(&self.targets));
         let work = move || async move {
             let permit = permits.acquire().await;
             let prompt = tokio::time::timeout(PERMIT_TIME, &mut read).await;
@@ -159,7 +181,9 @@ impl CoverageChecks {
                     tokio::time::timeout(timeout, read).await.unwrap_or(Err(BackendError::TimedOut(timeout)))
                 }
             };
-            result.map(Arc::new).map_err(|error| JobFailure::from(error.to_string()))
+            result
+                .map(|permissions| share(permissions, &targets))
+                .map_err(|error| JobFailure::from(error.to_string()))
         };
         let queue = queue.clone();
         self.jobs.get_or_start(&key.clone(), &record.version, work, move || queue.push(&key));
@@ -183,6 +207,7 @@ impl CoverageChecks {
                 record.permissions = Some(permissions);
                 record.result_hash = record.input_hash;
                 record.read_at = Instant::now();
+                record.recheck_at = next_slot(key, RECHECK);
                 record.failure = None;
                 None
             }

@@ -1,10 +1,15 @@
 //! An index of all boundaries by the targets that they guard, shared by the shards. A boundary whose worker
 //! may write another boundary's target subscribes to that target, and is requeued when its guard changes.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 
+use super::interner::Interner;
 use crate::{
     operator::{
         objects::{fingerprint::fingerprint, key::Key},
@@ -12,6 +17,11 @@ use crate::{
     },
     verdict::coverage::{Guard, GuardId},
 };
+
+/// The delay of good news for each boundary that depends on it. Otherwise n boundaries with one writer role would
+/// write n² statuses while they are proven one after another.
+const DELAY_PER_SUBSCRIBER: Duration = Duration::from_millis(250);
+const MAX_DELAY: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct GuardIndex(Mutex<Inner>);
@@ -21,7 +31,8 @@ struct Inner {
     published: HashMap<Key, (Guard, Vec<GuardId>)>,
     by_id: HashMap<GuardId, BTreeMap<Key, Guard>>,
     /// The hashes of the IDs that each boundary depends on. A collision only causes a needless reconcile.
-    subscribers: HashMap<Key, (Queue, HashSet<u64>)>,
+    subscribers: HashMap<Key, (Queue, Arc<BTreeSet<u64>>)>,
+    subscriptions: Interner<BTreeSet<u64>>,
 }
 
 impl GuardIndex {
@@ -36,7 +47,14 @@ impl GuardIndex {
         if inner.published.get(key) == entry.as_ref() {
             return;
         }
-        let mut changed = HashSet::new();
+        let is_good_news = match (inner.published.get(key), &entry) {
+            (None, _) => true,
+            (Some((before, ids_before)), Some((guard, ids))) => {
+                ids_before == ids && before.proven() == *guard
+            }
+            (Some(_), None) => false,
+        };
+        let mut changed = BTreeSet::new();
         for id in inner.published.remove(key).into_iter().flat_map(|(_, ids)| ids) {
             changed.insert(fingerprint(&id));
             let mut guards = inner.by_id.remove(&id).unwrap_or_default();
@@ -52,10 +70,15 @@ impl GuardIndex {
             }
             inner.published.insert(key.clone(), (guard, ids));
         }
-        for (subscriber, (queue, ids)) in &inner.subscribers {
-            if subscriber != key && !ids.is_disjoint(&changed) {
-                queue.push(subscriber);
-            }
+        let affected: Vec<_> = inner
+            .subscribers
+            .iter()
+            .filter(|(subscriber, (_, ids))| *subscriber != key && changed.iter().any(|id| ids.contains(id)))
+            .collect();
+        let delay = if is_good_news { DELAY_PER_SUBSCRIBER } else { Duration::ZERO };
+        let delay = delay.saturating_mul(u32::try_from(affected.len()).unwrap_or(u32::MAX)).min(MAX_DELAY);
+        for (subscriber, (queue, _)) in affected {
+            queue.push_after(subscriber, delay);
         }
     }
 
@@ -66,8 +89,9 @@ impl GuardIndex {
         queue: &Queue,
         ids: impl Iterator<Item = &'a GuardId>,
     ) {
-        let ids = ids.map(fingerprint).collect();
-        self.0.lock().subscribers.insert(key.clone(), (queue.clone(), ids));
+        let mut inner = self.0.lock();
+        let ids = inner.subscriptions.intern(ids.map(fingerprint).collect());
+        inner.subscribers.insert(key.clone(), (queue.clone(), ids));
     }
 
     /// Removes the entry and the subscription of a boundary.

@@ -10,15 +10,17 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::{SignedDuration, Timestamp},
 };
+use tokio_util::sync::CancellationToken;
 
+use super::schedule::next_slot;
 use crate::{
     api::{
         self, BoundaryVerdict, Drill, ProofSchedule, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
     },
     boundary::{
-        Fence, MovedBy,
-        proof::{self, Examination, ProbeResults, Proven, conclude},
+        Fence, MovedBy, Urgency,
+        proof::{self, Examination, OtherGuard, ProbeResults, Proven, conclude},
     },
     epoch::Epoch,
     operator::objects::{
@@ -50,9 +52,12 @@ pub(super) const MAX_FAILURE: usize = 240;
 /// An examination with its start time and duration.
 #[derive(Clone, Debug)]
 pub(crate) struct TimedExamination {
+    /// When it left the backend's queue.
     pub(super) started: Instant,
     pub(super) duration: Duration,
+    /// The examination, without the guards of other boundaries.
     pub(super) examination: Arc<Examination>,
+    pub(super) other_guards: Arc<[Arc<OtherGuard>]>,
     /// The counts for `status.observed`.
     pub(super) observed: Option<api::Observed>,
     /// Whether it ended early for a reason that voids the last proof.
@@ -164,6 +169,10 @@ pub(super) struct ProofRecord {
     pub(super) unreported: UnreportedResults,
     /// Whether the boundary changed in a way that a running examination may have missed.
     pub(super) needs_reexamination: bool,
+    /// The urgency of the next or running examination.
+    pub(super) urgency: Urgency,
+    /// Takes a routine examination out of the backend's queue. It has no effect once that has started.
+    pub(super) dequeue: CancellationToken,
     /// Whether this record predates a leadership change.
     pub(super) predates_leadership: bool,
     /// The party that moves the fence, according to the last known state of the lock.
@@ -268,6 +277,8 @@ impl ProofRecord {
             reexamined_at: None,
             unreported: UnreportedResults::default(),
             needs_reexamination: false,
+            urgency: Urgency::Routine,
+            dequeue: CancellationToken::new(),
             predates_leadership: false,
             moved_by: MovedBy::Unknown,
             is_keyed: keys.is_some(),
@@ -278,6 +289,9 @@ impl ProofRecord {
 
     /// Discards the evidence after a change of leadership or of the spec, but keeps the counters.
     pub(super) fn reset_if_outdated(&mut self, boundary: &WriteBoundary, now: Timestamp) {
+        if self.predates_leadership || self.version != spec_version(boundary) {
+            self.dequeue.cancel();
+        }
         if self.predates_leadership {
             let Self { round, refused, unreported, .. } = self.clone();
             *self = Self { round: round + 1, refused, unreported, ..Self::from_boundary(boundary, now) };
@@ -299,6 +313,7 @@ impl ProofRecord {
         self.void_proof("the lock's source of epochs changed");
         self.keys = None;
         self.running_drill = None;
+        self.hurry();
         self.round += 1;
         self.due = Instant::now();
     }
@@ -356,6 +371,13 @@ impl ProofRecord {
         self.proven = None;
         self.findings.proof = None;
         self.due = self.due.min(Instant::now() + retry_after);
+    }
+
+    /// Makes the next examination urgent, also if it is already queued.
+    pub(super) fn hurry(&mut self) {
+        if std::mem::replace(&mut self.urgency, Urgency::Urgent) == Urgency::Routine {
+            self.dequeue.cancel();
+        }
     }
 
     /// The start time of the last examination.
@@ -473,19 +495,20 @@ impl ProofRecord {
         let is_behind = self.is_behind(self.moved_by, epoch);
         let needs_repair =
             findings.guard_altered.is_some() || is_rolled_back && examined.unfinished.is_some() || is_behind;
-        let wait =
-            if needs_repair { REPAIR_DELAY.min(interval(&boundary.spec)) } else { interval(&boundary.spec) };
         self.findings = findings;
         self.proven = proven;
         self.failure = None;
         // An examination that ran before the fence existed could not run all probes.
         let was_early = is_outdated && examined.fence.is_none();
-        let wait = if std::mem::take(&mut self.needs_reexamination) || was_early {
-            REEXAMINE_DELAY.min(wait)
+        self.urgency =
+            if self.needs_reexamination || needs_repair { Urgency::Urgent } else { Urgency::Routine };
+        self.due = if std::mem::take(&mut self.needs_reexamination) || was_early {
+            Instant::now() + REEXAMINE_DELAY
+        } else if needs_repair {
+            Instant::now() + REPAIR_DELAY
         } else {
-            wait
+            next_slot(&key_of(boundary), interval(&boundary.spec))
         };
-        self.due = Instant::now() + wait;
         self.refused = examined.refused.or(self.refused);
         self.restrict_proof(&timed);
         self.last = Some(timed);
@@ -593,6 +616,7 @@ mod tests {
         let passing = Arc::new(Memory::default().examine(&ExamineRequest::default()).await.unwrap());
         let is_proven_by = |record: &mut ProofRecord, started| {
             let examined = TimedExamination {
+                other_guards: Arc::default(),
                 started,
                 duration: Duration::ZERO,
                 examination: Arc::clone(&passing),
@@ -633,6 +657,7 @@ mod tests {
         // Returns whether the next examination is early.
         let examine = |record: &mut ProofRecord, applied_floor: Option<u64>| {
             let examined = TimedExamination {
+                other_guards: Arc::default(),
                 started: Instant::now(),
                 duration: Duration::ZERO,
                 examination: Arc::clone(&passing),
@@ -669,6 +694,7 @@ mod tests {
         let mut record = ProofRecord::from_boundary(&boundary, Timestamp::now());
         let mut after = |found: &Examination, voids_proof| {
             let examined = TimedExamination {
+                other_guards: Arc::default(),
                 started: Instant::now(),
                 duration: Duration::ZERO,
                 examination: found.clone().into(),

@@ -4,7 +4,7 @@
 //! Start with [`Proofs::evidence`]. [`crate::boundary::proof`] evaluates the examinations.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -12,9 +12,11 @@ use std::{
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     background::{BackgroundJobs, JobFailure, Progress},
+    interner::Interner,
     observed_writes,
     proof_record::{
         ExaminationCounts, KnownFence, MAX_FAILURE, MIN_EXAMINATION_GAP, ProofRecord, RunningDrill,
@@ -25,8 +27,8 @@ use super::{
 use crate::{
     api::{self, Drill, WriteBoundary, WriteBoundaryStatus},
     boundary::{
-        Backend, BackendError, ExamineError, ExamineRequest, Fence, MovedBy, Owner,
-        proof::{self, Examination},
+        Backend, BackendError, ExamineError, ExamineRequest, Fence, MovedBy, Owner, Urgency,
+        proof::{Examination, OtherGuard},
     },
     operator::objects::key::{Key, SpecVersion, key_of, spec_version},
     text::shorten,
@@ -52,6 +54,8 @@ pub(crate) struct ExaminationJob {
     pub(crate) is_keyed: Option<bool>,
     /// The examination's timeout.
     pub(crate) timeout: Duration,
+    /// Whether the specs that these parameters come from are unchanged. Asked after the backend's queue.
+    pub(crate) is_current: Box<dyn FnOnce() -> bool + Send>,
 }
 
 /// The examinations and proofs of one shard.
@@ -60,8 +64,16 @@ pub(crate) struct Proofs {
     records: Mutex<HashMap<Key, ProofRecord>>,
     /// The time and result of each boundary's last fence move. Overrides examinations that began earlier.
     moved: Mutex<HashMap<Key, (Instant, KnownFence)>>,
-    jobs: BackgroundJobs<Key, (SpecVersion, u64), TimedExamination>,
-    permits: Arc<Semaphore>,
+    /// A job has no result if it left the queue without starting.
+    jobs: BackgroundJobs<Key, (SpecVersion, u64), Option<TimedExamination>>,
+    runner: Arc<Runner>,
+}
+
+/// Runs examinations.
+#[derive(Debug)]
+struct Runner {
+    permits: Semaphore,
+    other_guards: Interner<OtherGuard>,
 }
 
 impl Default for Proofs {
@@ -70,7 +82,10 @@ impl Default for Proofs {
             records: Mutex::default(),
             moved: Mutex::default(),
             jobs: BackgroundJobs::default(),
-            permits: Arc::new(Semaphore::new(MAX_CONCURRENT)),
+            runner: Arc::new(Runner {
+                permits: Semaphore::new(MAX_CONCURRENT),
+                other_guards: Interner::default(),
+            }),
         }
     }
 }
@@ -81,6 +96,7 @@ impl Proofs {
         if let Some(record) = self.records.lock().get_mut(key) {
             record.due = Instant::now();
             record.needs_reexamination = true;
+            record.hurry();
         }
     }
 
@@ -124,7 +140,7 @@ impl Proofs {
     pub(crate) fn drive(
         &self,
         boundary: &WriteBoundary,
-        ExaminationJob { backend, owner, revoked, pod_namespace, moved_by, is_keyed, timeout }: ExaminationJob,
+        ExaminationJob { backend, owner, revoked, pod_namespace, moved_by, is_keyed, timeout, is_current }: ExaminationJob,
         now: Timestamp,
         wake: impl FnOnce() + Send + 'static,
     ) -> (Option<ExaminationCounts>, Duration) {
@@ -138,7 +154,11 @@ impl Proofs {
         let mut counts = None;
         let job_id = (version, entry.round);
         match self.jobs.peek(&key, &job_id) {
-            Some(Progress::Done(examined)) => {
+            Some(Progress::Done(None)) => {
+                entry.running_drill = None;
+                self.jobs.forget(&key);
+            }
+            Some(Progress::Done(Some(examined))) => {
                 let is_outdated = self.fence_after(&key, Some(examined.started)).is_some();
                 counts = Some(entry.record_examination(boundary, examined, is_outdated, now));
                 entry.round += 1;
@@ -157,12 +177,18 @@ impl Proofs {
                     return (counts, wait);
                 }
             }
-            Some(Progress::Running) => return (counts, timeout),
+            Some(Progress::Running) => {
+                if entry.pending_drill(boundary).is_some() || moved_by.floor() > entry.moved_by.floor() {
+                    entry.hurry();
+                }
+                return (counts, timeout);
+            }
             None => {}
         }
         if let Some(request) = entry.pending_drill(boundary) {
             // A drill ignores the schedule and needs an examination that starts after the request. Wait for a
             // running one, because both would use the same canary.
+            entry.hurry();
             if self.jobs.is_running(&key) {
                 return (counts, timeout);
             }
@@ -179,6 +205,7 @@ impl Proofs {
             if entry.is_outdated_by(moved_by, boundary) {
                 entry.due = Instant::now();
                 entry.needs_reexamination = self.jobs.is_running(&key);
+                entry.hurry();
             }
             entry.moved_by = moved_by;
         }
@@ -206,8 +233,11 @@ impl Proofs {
             pods_in: pod_namespace,
             moved_by,
         };
-        let permits = Arc::clone(&self.permits);
-        let work = move || examine(backend, examine_request, permits, timeout, now);
+        entry.dequeue = CancellationToken::new();
+        let queueing = Queueing { urgency: entry.urgency, dequeue: entry.dequeue.clone(), is_current };
+        let runner = Arc::clone(&self.runner);
+        let work =
+            move || async move { runner.examine(&*backend, &examine_request, queueing, timeout, now).await };
         self.jobs.get_or_start(&key, &(entry.version.clone(), entry.round), work, wake);
         (counts, timeout)
     }
@@ -337,15 +367,20 @@ impl Proofs {
         }
     }
 
-    /// The guards of other boundaries that the last examinations saw, in any order and possibly more than
-    /// once.
-    pub(crate) fn other_guards(&self) -> Vec<proof::OtherGuard> {
+    /// The guards of other boundaries that a boundary's last examination saw.
+    pub(crate) fn guards_seen_by(&self, boundary: &WriteBoundary) -> Arc<[Arc<OtherGuard>]> {
+        current_record(&self.records.lock(), boundary)
+            .and_then(|record| record.last.as_ref())
+            .map_or_else(Arc::default, |examined| Arc::clone(&examined.other_guards))
+    }
+
+    /// The guards of other boundaries that the last examinations saw.
+    pub(crate) fn other_guards(&self) -> Vec<Arc<OtherGuard>> {
         let records = self.records.lock();
-        records
-            .values()
-            .filter_map(|record| record.last.as_ref())
-            .flat_map(|examined| examined.examination.others.clone())
-            .collect()
+        let seen = records.values().filter_map(|record| record.last.as_ref());
+        let mut listed = HashSet::new();
+        let guards = seen.flat_map(|examined| examined.other_guards.iter());
+        guards.filter(|guard| listed.insert(Arc::as_ptr(guard))).cloned().collect()
     }
 
     /// The unreported results, which are kept until [`Proofs::mark_reported`]. Omits a fence reading if the
@@ -465,50 +500,77 @@ impl Proofs {
     /// Drops all state of a deleted boundary. A new boundary of the same name waits for the running
     /// examination, because both would use the same canary.
     pub(crate) fn forget(&self, key: &Key) {
-        self.records.lock().remove(key);
+        if let Some(record) = self.records.lock().remove(key) {
+            record.dequeue.cancel();
+        }
         self.moved.lock().remove(key);
         self.jobs.abandon(key);
     }
 }
 
-/// Runs one examination once a permit is available.
-async fn examine(
-    backend: Arc<dyn Backend>,
-    request: ExamineRequest,
-    permits: Arc<Semaphore>,
-    timeout: Duration,
-    now: Timestamp,
-) -> Result<TimedExamination, JobFailure> {
-    let _permit = permits.acquire().await.map_err(|error| JobFailure::from(error.to_string()))?;
-    let started = Instant::now();
-    match tokio::time::timeout(timeout, backend.report(&request)).await {
-        Ok(Ok(report)) => Ok(TimedExamination {
-            started,
-            duration: started.elapsed(),
-            observed: observed_writes::summarize(&report, now),
-            examination: Arc::new(report.examination),
-            voids_proof: report.voids_proof,
-            unproven_reason: report.unproven_reason,
-            images: report.images,
-            keys: report.keys,
-        }),
-        Ok(Err(error)) => Err(JobFailure {
-            voids_proof: matches!(error, ExamineError::VoidsProof(_)),
-            ..error.to_string().into()
-        }),
-        Err(_) => Err(BackendError::TimedOut(timeout).to_string().into()),
+/// How an examination waits in its backend's queue.
+struct Queueing {
+    urgency: Urgency,
+    dequeue: CancellationToken,
+    is_current: Box<dyn FnOnce() -> bool + Send>,
+}
+
+impl Runner {
+    /// Runs one examination once the backend has capacity and a permit is available.
+    async fn examine(
+        &self,
+        backend: &dyn Backend,
+        request: &ExamineRequest,
+        Queueing { urgency, dequeue, is_current }: Queueing,
+        timeout: Duration,
+        now: Timestamp,
+    ) -> Result<Option<TimedExamination>, JobFailure> {
+        let Some(report) = dequeue.run_until_cancelled(backend.queue_report(request, urgency)).await else {
+            return Ok(None);
+        };
+        let _permit = self.permits.acquire().await.map_err(|error| JobFailure::from(error.to_string()))?;
+        // It may install a guard, which must not happen for a boundary or a lock that is gone.
+        if !is_current() {
+            return Ok(None);
+        }
+        let started = Instant::now();
+        match tokio::time::timeout(timeout, report).await {
+            Ok(Ok(mut report)) => {
+                let others = std::mem::take(&mut report.examination.others);
+                Ok(Some(TimedExamination {
+                    started,
+                    duration: started.elapsed(),
+                    observed: observed_writes::summarize(&report, now),
+                    examination: Arc::new(report.examination),
+                    other_guards: others.into_iter().map(|guard| self.other_guards.intern(guard)).collect(),
+                    voids_proof: report.voids_proof,
+                    unproven_reason: report.unproven_reason,
+                    images: report.images,
+                    keys: report.keys,
+                }))
+            }
+            Ok(Err(error)) => Err(JobFailure {
+                voids_proof: matches!(error, ExamineError::VoidsProof(_)),
+                ..error.to_string().into()
+            }),
+            Err(_) => Err(BackendError::TimedOut(timeout).to_string().into()),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::future::BoxFuture;
     use k8s_openapi::jiff::SignedDuration;
     use serde_json::json;
 
     use super::*;
     use crate::{
         api::DRILL_ANNOTATION,
-        boundary::memory::{Behaviour, Memory},
+        boundary::{
+            Activation, Observation, QueuedReport,
+            memory::{Behaviour, Memory},
+        },
     };
 
     /// An examination keeps running across a leadership change, and the next one waits for it because both
@@ -524,6 +586,7 @@ mod tests {
         let timeout = Duration::from_mins(1);
         let drive = || {
             let work = ExaminationJob {
+                is_current: Box::new(|| true),
                 backend: Arc::new(db.clone()),
                 owner: None,
                 revoked: None,
@@ -536,6 +599,8 @@ mod tests {
         };
         let key = key_of(&boundary);
         drive();
+        // Lets it leave the queue.
+        tokio::task::yield_now().await;
         proofs.records.lock().get_mut(&key).unwrap().unreported.refused = 3;
         proofs.reset_caches();
         drive();
@@ -547,6 +612,67 @@ mod tests {
         proofs.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
         drive();
         assert!(proofs.last(&boundary).is_some() && db.examinations() == 2);
+    }
+
+    /// A backend whose queue of routine examinations never moves.
+    #[derive(Debug)]
+    struct Congested(Memory);
+
+    impl Backend for Congested {
+        fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+            self.0.observe()
+        }
+
+        fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+            self.0.activate(owner)
+        }
+
+        fn examine<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+        ) -> BoxFuture<'a, Result<Examination, BackendError>> {
+            self.0.examine(request)
+        }
+
+        fn queue_report<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+            urgency: Urgency,
+        ) -> BoxFuture<'a, QueuedReport<'a>> {
+            if urgency == Urgency::Routine {
+                Box::pin(std::future::pending())
+            } else {
+                self.0.queue_report(request, urgency)
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_overtakes_the_queue_and_an_outdated_examination_does_not_start() {
+        let (proofs, db, timeout) = (Proofs::default(), Memory::default(), Duration::from_secs(30));
+        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
+        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let key = key_of(&boundary);
+        let drive = async |is_current: bool| {
+            let work = ExaminationJob {
+                is_current: Box::new(move || is_current),
+                backend: Arc::new(Congested(db.clone())),
+                owner: None,
+                revoked: None,
+                pod_namespace: None,
+                moved_by: MovedBy::Operator,
+                is_keyed: Some(false),
+                timeout,
+            };
+            proofs.drive(&boundary, work, Timestamp::now(), || ());
+            proofs.jobs.wait_until_idle(std::slice::from_ref(&key), timeout * 2).await;
+            (proofs.jobs.is_running(&key), db.examinations())
+        };
+        assert_eq!(drive(true).await, (true, 0), "the timeout does not count the time in the queue");
+        proofs.examine_now(&key);
+        assert_eq!(drive(true).await, (false, 0), "it leaves the queue");
+        assert_eq!(drive(false).await, (false, 0));
+        assert_eq!(drive(true).await, (false, 1));
     }
 
     #[test]
@@ -632,6 +758,7 @@ mod tests {
             proofs.records.lock().get_mut(&key).into_iter().for_each(|record| record.due = Instant::now());
             for _ in 0..2 {
                 let work = ExaminationJob {
+                    is_current: Box::new(|| true),
                     backend: Arc::new(db.clone()),
                     owner: None,
                     revoked: None,

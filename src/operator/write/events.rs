@@ -16,6 +16,7 @@ use kube::{
     api::{ObjectMeta, PostParams},
 };
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use crate::{
     epoch::term::TermRule,
@@ -36,6 +37,13 @@ const MAX_NOTE: usize = 1_024;
 const BURST: usize = 12;
 /// The rate-limit window for [`BURST`].
 const WINDOW: Duration = Duration::from_mins(1);
+
+/// The number of Events that are written at once. It is low, so that a busy API server writes statuses first.
+const CONCURRENT_WRITES: u8 = 2;
+/// The number of Events that may wait.
+const MAX_BACKLOG: usize = 32_768;
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of owner changes within [`FLAPPING_WINDOW`] that triggers a warning.
 const FLAPPING_THRESHOLD: usize = 6;
@@ -128,14 +136,22 @@ impl EventHistory {
 #[derive(Clone)]
 pub(crate) struct EventPublisher {
     client: Client,
-    instance: String,
+    instance: Arc<str>,
+    writes: Arc<Semaphore>,
+    backlog: Arc<Semaphore>,
     /// Recent history, by the fingerprint of the object's uid.
     recent: Arc<Mutex<HashMap<u64, EventHistory>>>,
 }
 
 impl EventPublisher {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, instance: replica_name(), recent: Arc::default() }
+        Self {
+            client,
+            instance: replica_name().into(),
+            writes: Arc::new(Semaphore::new(CONCURRENT_WRITES.into())),
+            backlog: Arc::new(Semaphore::new(MAX_BACKLOG)),
+            recent: Arc::default(),
+        }
     }
 
     /// Writes Events about an object in the background. Failures are only logged: Events are best effort, and
@@ -145,7 +161,7 @@ impl EventPublisher {
         object: &K,
         drafts: Vec<EventDraft>,
     ) {
-        let regarding = object.object_ref(&());
+        let regarding = Arc::new(object.object_ref(&()));
         let namespace = object.namespace().unwrap_or_default();
         let uid = object.uid().unwrap_or_default();
         for draft in drafts
@@ -161,15 +177,35 @@ impl EventPublisher {
                     "more than {BURST} Events a minute about this object: this one is only logged");
                 continue;
             }
-            let api = Api::<Event>::namespaced(self.client.clone(), &namespace);
-            let event = self.event(&namespace, &regarding, &draft);
+            let Ok(place) = Arc::clone(&self.backlog).try_acquire_owned() else {
+                tracing::warn!(target: LOG_TARGET, "{MAX_BACKLOG} Events are waiting: this one is only logged");
+                continue;
+            };
+            let (publisher, regarding, at) = (self.clone(), Arc::clone(&regarding), Timestamp::now());
             tokio::spawn(async move {
-                if let Err(error) = api.create(&PostParams::default(), &event).await {
-                    tracing::warn!(target: LOG_TARGET, %error, reason = draft.reason,
-                        "could not write an Event");
-                }
+                let _permits = (place, publisher.writes.acquire().await);
+                // Boxed, so that a waiting task stays small.
+                Box::pin(publisher.write(&regarding, &draft, at)).await;
             });
         }
+    }
+
+    /// Waits briefly for the Events that have not been written yet.
+    pub(crate) async fn flush(&self) {
+        drop(tokio::time::timeout(FLUSH_TIMEOUT, self.writes.acquire_many(CONCURRENT_WRITES.into())).await);
+    }
+
+    async fn write(&self, regarding: &ObjectReference, draft: &EventDraft, at: Timestamp) {
+        let namespace = regarding.namespace.as_deref().unwrap_or_default();
+        let event = Event { event_time: Some(MicroTime(at)), ..self.event(namespace, regarding, draft) };
+        let (api, parameters) =
+            (Api::<Event>::namespaced(self.client.clone(), namespace), PostParams::default());
+        let error = match tokio::time::timeout(WRITE_TIMEOUT, api.create(&parameters, &event)).await {
+            Ok(Ok(_)) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(target: LOG_TARGET, %error, reason = draft.reason, "could not write an Event");
     }
 
     /// Writes an Event about an object, unless any replica has already written one with this reason.

@@ -1,6 +1,6 @@
 //! Classifies each writable target as guarded, harmless or uncovered.
 
-use std::collections::BTreeSet;
+use std::{borrow::Borrow, collections::BTreeSet};
 
 use super::{
     guard::{Guard, GuardId, declared_ids},
@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A target that the worker has permission to write.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Writable {
     pub(crate) target: Target,
     /// The tables that it is a partition or child of, or the object that it is the status of. A pattern that
@@ -23,13 +23,13 @@ pub(crate) struct Writable {
 
 /// The worker's write permissions in one store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Permissions {
+pub(crate) struct Permissions<W = Writable> {
     /// The store, for display.
     pub(crate) scope: String,
     /// The worker's roles or ServiceAccounts.
     pub(crate) writers: Vec<String>,
     /// The targets, or why they cannot be determined.
-    pub(crate) writable: Result<Vec<Writable>, String>,
+    pub(crate) writable: Result<Vec<W>, String>,
     /// Exemptions that apply in addition to those in the boundary's spec.
     pub(crate) exempt: Vec<String>,
 }
@@ -39,7 +39,7 @@ pub(crate) fn evaluate(
     namespace: &str,
     name: &str,
     spec: &WriteBoundarySpec,
-    permissions: &Permissions,
+    permissions: &Permissions<impl Borrow<Writable>>,
     guards: impl Fn(&GuardId) -> Vec<Guard>,
 ) -> Coverage {
     let own_ids = declared_ids(namespace, name, spec);
@@ -58,7 +58,7 @@ pub(crate) fn evaluate(
         }
         _ => None,
     };
-    for writable in permissions.writable.iter().flatten() {
+    for writable in permissions.writable.iter().flatten().map(Borrow::<Writable>::borrow) {
         let applies = |guard: &Guard| guard.applies_to(&own_guard, &permissions.writers, &writable.target);
         if applies(&own_guard) && writable.guard_ids.iter().any(|id| own_ids.contains(id)) {
             continue;

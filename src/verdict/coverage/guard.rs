@@ -103,6 +103,11 @@ impl Guard {
         }
     }
 
+    /// The same guard, once it is proven.
+    pub(crate) fn proven(&self) -> Self {
+        Self { is_proven: true, ..self.clone() }
+    }
+
     /// Whether both guards belong to one lock.
     pub(super) fn has_lock_of(&self, other: &Self) -> bool {
         (&self.namespace, &self.lock) == (&other.namespace, &other.lock)

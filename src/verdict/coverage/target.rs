@@ -6,7 +6,7 @@ use crate::api::WriteBoundarySpec;
 pub(super) const ANY: &str = "*";
 
 /// The target of a write permission.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Target {
     /// A table, or a function that runs with its owner's privileges.
     Sql { schema: String, name: String },
