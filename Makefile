@@ -13,6 +13,8 @@ SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-
 SLOW_SUITES := test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
+# Runs a benchmark with the static binary that the image ships.
+BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 
 .PHONY: deps
 deps: ## install the system packages that the tests need; without root, print the command
@@ -135,13 +137,18 @@ test-dist: dist ## install and upgrade from the release files, and check that th
 .PHONY: bench
 bench: tools ## run all benchmarks, starting with 10,000 locks on a real API server; writes benches/results/latest.json
 	cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w" -o ../../.cache/bench/peer .
-	$(CARGO) bench --locked --bench locks
-	$(MAKE) bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
+	$(BENCH) locks
+	$(MAKE) bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
+
+.PHONY: bench-fleet
+bench-fleet: tools ## measure 1,000 PostgreSQL boundaries on one server; writes benches/results/latest.json
+	@hack/deps.sh bench-postgres
+	$(BENCH) fleet
 
 .PHONY: bench-audit
 bench-audit: ## measure the audit of 10,000 and 100,000 manifests, and of source code; writes benches/results/latest.json
 	@hack/deps.sh $@
-	FENCEDLOCK_BENCH_PROGRAM=$$(hack/program.sh) $(CARGO) bench --locked --bench audit
+	$(BENCH) audit
 
 .PHONY: bench-objects
 bench-objects: tools ## measure the overhead of the guard for Kubernetes objects; writes benches/results/latest.json
@@ -154,7 +161,7 @@ bench-controllers: tools ## measure the overhead and failover time of the Servic
 .PHONY: bench-postgres
 bench-postgres: ## measure the overhead of the PostgreSQL guard; writes benches/results/latest.json
 	@hack/deps.sh $@
-	$(CARGO) bench --locked --bench postgres
+	$(BENCH) postgres
 
 .PHONY: bench-mysql
 bench-mysql: ## measure the overhead of the MySQL guard on MariaDB; writes benches/results/latest.json

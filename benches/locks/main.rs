@@ -24,6 +24,7 @@ mod plane;
 mod process;
 mod results;
 mod scale;
+mod ui;
 mod world;
 
 use std::time::Instant;
@@ -63,6 +64,7 @@ async fn main() {
     let mut cache = LockCache::watch(&world);
 
     first_start(&plane, &world, &mut results).await;
+    ui::measure(&plane, &mut results);
     let operator = restart(&plane, &world, &mut results).await;
     let ours = run_workload(&operator, &world, &mut cache, "holder-b", 1).await;
     results.add("renewal_cpu_us", ours.renewals * 1e6 / RENEWALS as f64, "us", AtMost(15.0));
@@ -117,6 +119,13 @@ async fn first_start(plane: &ControlPlane, world: &World, results: &mut Results)
     let elapsed = operator.until("every lock to be evaluated", evaluated).await;
     results.add("status_changes_per_s", all / elapsed.as_secs_f64(), "1/s", AtLeast(100.0));
     operator.until_idle().await;
+    // Events are written after the statuses.
+    let mut cpu = 0.0;
+    while operator.cpu() - std::mem::replace(&mut cpu, operator.cpu()) > 0.05 {
+        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    }
+    results.add("first_start_with_events_s", operator.uptime().as_secs_f64(), "s", Goal::None);
+    results.add("first_start_peak_rss_mib", operator.memory("VmHWM"), "MiB", Goal::None);
     operator.stop();
 }
 

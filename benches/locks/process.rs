@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{Read, Write},
     net::TcpStream,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -12,6 +12,13 @@ use std::{
 use crate::memory;
 
 use crate::common::reserve_port;
+
+/// The static binary that `make bench` names, or else the one that cargo built.
+pub fn program() -> PathBuf {
+    std::env::var_os("FENCEDLOCK_BENCH_PROGRAM")
+        .unwrap_or_else(|| env!("CARGO_BIN_EXE_fencedlock").into())
+        .into()
+}
 
 /// The binary to benchmark.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,7 +53,7 @@ impl Process {
         let listen = format!("127.0.0.1:{port}");
         let (mut command, log) = match binary {
             Binary::Operator => {
-                let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+                let mut command = Command::new(program());
                 command
                     .args(["operator", "--listen", &listen])
                     .env("KUBECONFIG", kubeconfig)
@@ -98,6 +105,10 @@ impl Process {
             );
             tokio::time::sleep(self.poll_interval).await;
         }
+        self.started.elapsed()
+    }
+
+    pub fn uptime(&self) -> Duration {
         self.started.elapsed()
     }
 
