@@ -111,13 +111,24 @@ async fn a_change_is_reported_only_to_the_boundaries_concerned() {
     server.query("ACL SETUSER fl.team.2.6 on").await;
     assert_eq!(unfenced.wait_for(Unfenced).await, []);
     assert_eq!(altered.wait_for(Guard).await, []);
+    assert_eq!(server.wait_for_connections(1).await, connection);
 
     // This concerns all of them, and so ends each one's list of earlier changes.
     server.query("FLUSHALL").await;
     for follower in [&mut unfenced, &mut altered, &mut untouched] {
         assert_eq!(follower.wait_for(Unfenced).await, []);
     }
-    assert_eq!(server.wait_for_connections(1).await, connection);
+}
+
+/// `MGET` reads such a key as missing.
+#[tokio::test]
+async fn a_key_of_another_type_is_reported() {
+    let server = Server::new();
+    let [mut damaged, _other] = follow(&fleet(&server.url("fencedlock", "op")).await).await;
+    server.wait_for_connections(1).await;
+    server.query("RPUSH list item").await;
+    server.query("RENAME list fencedlock:{team/0}:kept").await;
+    assert_eq!(damaged.wait_for(Guard).await, []);
 }
 
 #[tokio::test]
