@@ -178,8 +178,7 @@ STEPS ?= 1000
 .PHONY: campaign
 campaign: ## run randomized fault injection against real servers: SEED=1 STEPS=1000
 	@hack/deps.sh $@
-	$(BUILD)
-	hack/campaign.sh --all --seed $(SEED) --steps $(STEPS)
+	program=$$(hack/program.sh) && hack/campaign.sh --all --binary "$$program" --seed $(SEED) --steps $(STEPS)
 
 .PHONY: test-campaign
 test-campaign: ## run two minutes of fault injection with a fixed seed
@@ -190,8 +189,7 @@ test-campaign: ## run two minutes of fault injection with a fixed seed
 .PHONY: test-campaign-all
 test-campaign-all: ## the same, with every kind of lock and fault
 	@hack/deps.sh $@
-	$(BUILD)
-	hack/campaign.sh --all --seed 453 --steps 120
+	program=$$(hack/program.sh) && hack/campaign.sh --all --binary "$$program" --seed 453 --steps 120
 
 .PHONY: test-campaign-upgrade
 test-campaign-upgrade: ## inject faults during an upgrade from each earlier release
