@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
         Self { client: transaction.client(), statements: None }
     }
 
-    /// Runs a query whose plan the session keeps. Its text must not depend on the boundary.
+    /// Runs a query whose plan the session keeps. Each distinct text takes memory until the session ends.
     pub(super) async fn prepared(
         self,
         sql: &str,
