@@ -175,10 +175,12 @@ bench-redis: ## measure the overhead of the Redis guard; writes benches/results/
 
 SEED ?= 1
 STEPS ?= 1000
+# Two cores need an optimised binary. It is not the static one, whose clock libfaketime cannot change.
+CAMPAIGN_ALL := $(CARGO) build --locked --release && hack/campaign.sh --all --binary $(or $(CARGO_TARGET_DIR),target)/release/fencedlock
 .PHONY: campaign
 campaign: ## run randomized fault injection against real servers: SEED=1 STEPS=1000
 	@hack/deps.sh $@
-	program=$$(hack/program.sh) && hack/campaign.sh --all --binary "$$program" --seed $(SEED) --steps $(STEPS)
+	$(CAMPAIGN_ALL) --seed $(SEED) --steps $(STEPS)
 
 .PHONY: test-campaign
 test-campaign: ## run two minutes of fault injection with a fixed seed
@@ -189,7 +191,7 @@ test-campaign: ## run two minutes of fault injection with a fixed seed
 .PHONY: test-campaign-all
 test-campaign-all: ## the same, with every kind of lock and fault
 	@hack/deps.sh $@
-	program=$$(hack/program.sh) && hack/campaign.sh --all --binary "$$program" --seed 453 --steps 120
+	$(CAMPAIGN_ALL) --seed 453 --steps 120
 
 .PHONY: test-campaign-upgrade
 test-campaign-upgrade: ## inject faults during an upgrade from each earlier release

@@ -51,6 +51,9 @@ def further_locks(arguments: argparse.Namespace) -> tuple[str, ...]:
 
 def run(arguments: argparse.Namespace) -> int:
     """Runs one seed."""
+    # The path of the dynamic loader is among the program headers, at the start of the file.
+    if b"/ld-" not in arguments.binary.read_bytes()[:4096]:
+        raise SystemExit(f"{arguments.binary} is static, so its clock cannot be changed: use the binary of `cargo build --release`")
     logs: Path = arguments.logs or ROOT / f".cache/campaign/{arguments.seed}"
     logs.mkdir(parents=True, exist_ok=True)
     for old in logs.iterdir():
@@ -59,7 +62,7 @@ def run(arguments: argparse.Namespace) -> int:
     history.add("seed", seed=arguments.seed, steps=arguments.steps)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    threading.excepthook = lambda failure: history.add("broken", lock="", why=repr(failure.exc_value))
+    threading.excepthook = lambda failure: history.add_failure("", failure.exc_value)
     world = World(logs, arguments.binary, history, arguments.defect, arguments.upgrade_from, further_locks(arguments))
     try:
         world.begin(has_web=arguments.all or arguments.defect == "web-named-like-owner")
@@ -87,6 +90,8 @@ def run(arguments: argparse.Namespace) -> int:
         world.settle()
         world.close()
     finally:
+        # The threads that still run are about to lose their servers and files.
+        threading.excepthook = lambda _: None
         world.end()
     return judge(logs / "history.jsonl")
 

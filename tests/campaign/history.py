@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import time
+import traceback
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,10 @@ class History:
         """Appends an event. Its time is the machine's monotonic clock, one for all processes."""
         event = {"at": round(time.monotonic(), 3), "by": self._by, "what": what, **more}
         os.write(self._file, (json.dumps(event, separators=(",", ":")) + "\n").encode())
+
+    def add_failure(self, lock: str, error: BaseException | None) -> None:
+        """Records a failure of the harness, with its traceback."""
+        self.add("broken", lock=lock, why="".join(traceback.format_exception(error)))
 
 
 def read(path: Path) -> list[Event]:

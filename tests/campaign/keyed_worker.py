@@ -213,7 +213,7 @@ def main(settings: dict[str, Any]) -> None:
         else:
             KeyedWorker(name, settings["life"], history, servers, servers.defect == "read-before-take").run()
     except Exception as error:
-        history.add("broken", lock=KEYED_LOCK, why=repr(error))
+        history.add_failure(KEYED_LOCK, error)
         raise
 
 

@@ -203,9 +203,9 @@ class Worker:
             return 1.5
         return self.dice.choices((0, 0.02, 1.5), (180, 20, 0.5))[0]
 
-    def broke(self, why: object) -> None:
+    def broke(self, why: BaseException | None) -> None:
         """A fault of the campaign's own must not look like a quiet worker."""
-        self.history.add("broken", lock=self.lock, why=repr(why))
+        self.history.add_failure(self.lock, why)
         os._exit(1)
 
 
