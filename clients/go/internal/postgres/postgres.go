@@ -28,7 +28,7 @@ const (
 // ErrLostOwnership is exported by package fencedlock.
 var ErrLostOwnership = errors.New("fencedlock: ownership of the lock was lost")
 
-const blank = `(?:\s+|--[^\n]*\n|/\*[^*]*\*/)*`
+const blank = `(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*`
 
 var (
 	transactionControl = regexp.MustCompile(

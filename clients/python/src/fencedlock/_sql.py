@@ -26,7 +26,7 @@ MYSQL_CALLS = {
 _MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1049, 1305, 1370), NO_GUARD[0])}
 _MYSQL_FENCES = re.compile(r"'(key_)?fences'")
 
-_BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*/)*+"
+_BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
 _TRANSACTION_CONTROL = re.compile(
     rf"^{_BLANK}(begin|start|end)\b|(^|;){_BLANK}((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)",
     re.IGNORECASE,

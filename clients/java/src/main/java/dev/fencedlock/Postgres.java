@@ -19,7 +19,7 @@ final class Postgres {
     static final String FAILED_TRANSACTION = "25P02";
     static final Set<String> NO_GUARD = Set.of("3F000", "42883");
 
-    private static final String BLANK = "(?:\\s+|--[^\\n]*\\n|/\\*[^*]*\\*/)*+";
+    private static final String BLANK = "(?:\\s+|--[^\\n]*\\n|/\\*[^*]*\\*+(?:[^*/][^*]*\\*+)*/)*+";
     private static final Pattern TRANSACTION_CONTROL = Pattern.compile("(?i)^" + BLANK + "(begin|start|end)\\b|(^|;)" + BLANK
         + "((commit|abort|rollback)(\\s+(work|transaction))?\\s*(;|$)|(commit|abort|rollback)\\b[^;]*;\\s*\\S)");
     private static final Pattern MAINTENANCE =
