@@ -12,7 +12,8 @@ source:
   call: '\.getFencedLock\('
   name: [1]
   lock: Redis
-  token: Ordered
+  # It has a counter, but a failover reissues its values.
+  token: RandomOwnerId
 - languages: [Java]
   call: '\.get(?:Fair|ReadWrite|Spin|Multi|Red)?Lock\('
   file: '[rR]edisson'
