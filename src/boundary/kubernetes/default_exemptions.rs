@@ -1,7 +1,7 @@
 //! The Kubernetes components that may write guarded objects regardless of the lock's owner. No I/O.
 //!
 //! An exemption is a bypass, so each covers one kind, and only its status if that is all the component
-//! writes. `tests/cluster/writers.rs` checks the table against the components' default RBAC permissions.
+//! writes. `tests/cluster/cluster_components.rs` checks the table against their default RBAC permissions.
 
 use super::{stamp::ExemptUsers, targets::ResolvedTarget};
 

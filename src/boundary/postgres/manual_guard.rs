@@ -57,8 +57,7 @@ impl ManualGuard for PostgresManualGuard {
     fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
         Ok(format!(
             "This removes the guard of {}/{}: any role with write privileges can then write to its tables. \
-             First delete the WriteBoundary, or set its spec.mode to Observe; otherwise the operator \
-             reinstalls the guard.",
+             First delete the WriteBoundary, or the operator reinstalls the guard.",
             request.namespace, request.boundary
         ))
     }
