@@ -80,6 +80,10 @@ async fn main() {
         .unwrap();
     db.admin.batch_execute("vacuum analyze").await.unwrap();
     let boundary = db.fenced(1, "bench").await;
+    // The guard records logins only until the operator has seen a writer role, which takes it seconds.
+    let session = db.session(writer).await;
+    examine(&boundary).await;
+    drop(session);
     let url = db.url(writer);
     let scripts = tables
         .map(|table| format!("\\set id random(1, 10000)\nupdate {table} set n = n + 1 where id = :id;\n"));

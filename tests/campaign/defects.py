@@ -13,7 +13,7 @@ from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_
 # Whoever is let in holds two locks, and an activation waits for both. With one of them missing nothing is wrong yet.
 NO_SECOND_LOCK = ("coalesce(pg_sequence_last_value(@let_in_oid@), 1) > 0", "true")
 PROGRAM = {
-    "guard-without-lock": [NO_SECOND_LOCK, ("perform from @schema@.@fence@ where false for key share;", "")],
+    "guard-without-lock": [NO_SECOND_LOCK, ("lock table only @schema@.@fence@ in row share mode;", "")],
     "activation-without-lock": [NO_SECOND_LOCK, ("lock table only @schema@.@fence@ in exclusive mode;", "")],
     "unchanged-without-standby": [("select lo_unlink(lo_create(0))", "select 1")],
     "former-owner-stays": [("perform setval(@claim_oid@, coalesce(hashtextextended(mine, 0), 0), mine is not null);", "")],

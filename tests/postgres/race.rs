@@ -103,7 +103,7 @@ async fn no_row_lands_after_the_activation_that_shuts_it_out() {
 /// Negative control: a guard that takes its lock after comparing the claim.
 #[tokio::test]
 async fn when_the_guard_takes_its_lock_too_late_rows_land_late() {
-    let lock = "perform from @schema@.@fence@ where false for key share;";
+    let lock = "lock table only @schema@.@fence@ in row share mode;";
     let (db, boundary) = set_up().await;
     let boundary = boundary.with_defect(lock, "").with_defect(
         "then\n    return null;",

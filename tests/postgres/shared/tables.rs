@@ -11,7 +11,7 @@ cases! {
     every_claim_is_checked => "ok ok FL001 FL002 FL002 ok",
         [("strpos(chr(10) || coalesce(claims, ''), chr(10) || @prefix@) = 0 and", "")] => "ok ok FL001 FL002 ok ok";
     other_writers_delay_no_activation => "passes ok Activated",
-        [("  -- Shared tables", "  perform from @schema@.@fence@ where false for key share; --")] => "waits ok Activated";
+        [("  -- Shared tables", "  lock table only @schema@.@fence@ in row share mode; --")] => "waits ok Activated";
     a_waiting_activation_delays_no_other_writer => "waits ok Activated";
     a_cascade_belongs_to_the_session => "FL001 ok",
         [("(@is_other_writer@)", "pg_has_role(current_user, 'pg_signal_backend', 'USAGE')")] => "ok ok";
