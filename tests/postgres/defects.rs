@@ -7,7 +7,7 @@ use fencedlock::{
 };
 use k8s_openapi::jiff::Timestamp;
 
-pub const TAKE_LOCK: &str = "perform from @schema@.@fence@ where false for key share;";
+pub const TAKE_LOCK: &str = "lock table only @schema@.@fence@ in row share mode;";
 const CLAIM: &str = "hashtextextended(claims, 0) = pg_sequence_last_value(@claim_oid@)";
 const SAME_EPOCH: &str = "starts_with(claims, @prefix@ || pg_sequence_last_value(@epoch_oid@) || '@')";
 const NOT_OWNER: &str = "raise exception using errcode = 'FL002'";
@@ -90,4 +90,21 @@ async fn each_defect_is_found_by_its_probe() {
         assert_eq!(proven, None, "{name}");
         assert_eq!(evidence.stale_accepted.is_some(), failure == accepted, "{name}: {evidence:?}");
     }
+}
+
+/// The canary cannot show this defect, because it lacks the application's trigger.
+#[tokio::test]
+async fn a_write_accepted_on_a_real_table_is_reported_although_a_later_probe_fails() {
+    let db = Db::new().await;
+    let boundary = db.fenced(7, "a").await;
+    let trigger = "create function lend() returns trigger language plpgsql as $$ begin
+           assert tg_op = 'DELETE';
+           perform set_config('fencedlock.claim', 'team/writer=7@a', true);
+           return null;
+         end $$;
+         create trigger a before delete or update on t for each statement execute function lend()";
+    db.admin.batch_execute(trigger).await.unwrap();
+    let answers = examine(&boundary).await.answers.unwrap();
+    let outcome = answers.of(Probe::MissingClaimRefused);
+    assert!(matches!(outcome, Some(Outcome::Failed(ProbeFailure::Accepted, _))), "{outcome:?}");
 }

@@ -5,15 +5,20 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use tokio_postgres::SimpleQueryMessage;
 
 use super::session::{Session, sql_error};
-use crate::boundary::{
-    error::BackendError,
-    proof::{Outcome, ProbeFailure},
+use crate::{
+    boundary::{
+        error::BackendError,
+        proof::{Outcome, ProbeFailure},
+    },
+    sql::render,
 };
 
 /// The setting in which a block stores the caught error.
 const ERROR_SETTING: &str = "fencedlock.caught";
 /// The SQLSTATE for success.
 const SUCCESS: &str = "00000";
+/// The SQLSTATE of a statement that waited too long for a lock.
+pub(super) const LOCK_TIMEOUT: &str = "55P03";
 /// The length of an SQLSTATE.
 const SQLSTATE_LENGTH: usize = 5;
 
@@ -42,13 +47,17 @@ impl std::fmt::Display for CaughtError {
 /// because a writer may not be allowed to run blocks. An application that catches an error in a savepoint and
 /// commits the rest writes in the same way.
 pub(super) fn block(role: Option<&str>, statement: &str) -> String {
-    let role = role.map(|role| format!("set local role {};", escape_identifier(role))).unwrap_or_default();
+    let role = set_role(role);
     let body = format!(
         "begin {role} execute {}; exception when others then perform set_config('{ERROR_SETTING}', \
          sqlstate || sqlerrm, true); end",
         escape_literal(statement)
     );
     format!("do {}; select current_setting('{ERROR_SETTING}', true)", escape_literal(&body))
+}
+
+fn set_role(role: Option<&str>) -> String {
+    role.map(|role| format!("set local role {};", escape_identifier(role))).unwrap_or_default()
 }
 
 /// Runs a [`block`] between statements that begin and end its transaction. Returns its error, or `None` on
@@ -61,13 +70,44 @@ pub(super) async fn run(
 ) -> Result<Option<CaughtError>, BackendError> {
     match session.client.simple_query(&format!("{before}; {block}; {after}")).await {
         Ok(response) => Ok(caught_error(&response)),
-        Err(error) => {
-            // An error outside the block, or a timeout. It is unexpected and appears in the server's log.
-            let Some(db) = error.as_db_error() else { return Err(sql_error(&error)) };
-            session.run("rollback").await?;
-            Ok(Some(CaughtError { code: db.code().code().to_owned(), message: db.message().to_owned() }))
-        }
+        Err(error) => uncaught_error(session, &error).await.map(Some),
     }
+}
+
+/// Runs statements as a role, each under its claim, and undoes them. Returns the error of each, or `None` on
+/// success. The results end with the first timeout.
+pub(super) async fn run_each(
+    session: &Session,
+    role: Option<&str>,
+    writes: &[(Option<&str>, &str)],
+) -> Result<Vec<Option<CaughtError>>, BackendError> {
+    let literal = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), escape_literal);
+    let (claims, statements): (Vec<_>, Vec<_>) =
+        writes.iter().map(|(claim, statement)| (literal(*claim), escape_literal(statement))).unzip();
+    let values = [
+        ("@claims@", claims.join(", ")),
+        ("@statements@", statements.join(", ")),
+        ("@set_role@", set_role(role)),
+        ("@setting@", escape_literal(ERROR_SETTING)),
+        ("@success@", escape_literal(SUCCESS)),
+        ("@lock_timeout@", escape_literal(LOCK_TIMEOUT)),
+    ];
+    match session.client.simple_query(&render(include_str!("sql/refused_writes.sql"), &values)).await {
+        Ok(response) => {
+            Ok(results(&response).map(|result| (result.code != SUCCESS).then_some(result)).collect())
+        }
+        Err(error) => Ok(vec![Some(uncaught_error(session, &error).await?); writes.len()]),
+    }
+}
+
+/// Handles an error outside a block, or a timeout. It is unexpected and appears in the server's log.
+async fn uncaught_error(
+    session: &Session,
+    error: &tokio_postgres::Error,
+) -> Result<CaughtError, BackendError> {
+    let Some(db) = error.as_db_error() else { return Err(sql_error(error)) };
+    session.run("rollback").await?;
+    Ok(CaughtError { code: db.code().code().to_owned(), message: db.message().to_owned() })
 }
 
 /// Evaluates a probe whose statement must fail with the SQLSTATE `expected`, or succeed if that is `None`.
@@ -85,11 +125,16 @@ pub(super) fn outcome(description: &str, expected: Option<&str>, caught: Option<
 
 /// Extracts the error that a [`block`] caught from the server's response.
 pub(super) fn caught_error(response: &[SimpleQueryMessage]) -> Option<CaughtError> {
-    let row = response
-        .iter()
-        .find_map(|message| if let SimpleQueryMessage::Row(row) = message { row.get(0) } else { None });
-    let (code, message) = row?.split_at_checked(SQLSTATE_LENGTH)?;
-    Some(CaughtError { code: code.to_owned(), message: message.to_owned() })
+    results(response).next()
+}
+
+/// The SQLSTATE and message in each row that has them.
+fn results(response: &[SimpleQueryMessage]) -> impl Iterator<Item = CaughtError> {
+    response.iter().filter_map(|message| {
+        let SimpleQueryMessage::Row(row) = message else { return None };
+        let (code, message) = row.get(0)?.split_at_checked(SQLSTATE_LENGTH)?;
+        Some(CaughtError { code: code.to_owned(), message: message.to_owned() })
+    })
 }
 
 /// Evaluates an expression of type text, and returns its value or the server's error.

@@ -1,10 +1,10 @@
 //! Harmless negative probes on the real tables: writes that touch no row, under claims that must be refused,
 //! in transactions that are rolled back.
 
-use postgres_protocol::escape::{escape_identifier, escape_literal};
+use postgres_protocol::escape::escape_identifier;
 
 use super::{
-    catch::{self, CaughtError},
+    catch::{self, CaughtError, LOCK_TIMEOUT},
     guard::InstalledGuard,
     session::Session,
     sharing::Sharing,
@@ -15,9 +15,6 @@ use crate::boundary::{
     error::BackendError,
     proof::{Outcome, Probe, ProbeFailure, ProbeResults},
 };
-
-/// The SQLSTATE of a statement that waited too long for a lock.
-const LOCK_TIMEOUT: &str = "55P03";
 
 /// Tries each statement kind that a writer may use on each table, as each writer.
 pub(super) async fn on_tables(
@@ -57,23 +54,29 @@ pub(super) async fn on_tables(
                 statements.truncate(1);
                 claims.truncate(2);
             }
-            let may_write = !statements.is_empty();
+            if statements.is_empty() {
+                continue;
+            }
+            let (probes, writes): (Vec<Probe>, Vec<_>) = claims
+                .iter()
+                .flat_map(|(probe, claim)| {
+                    statements.iter().map(move |statement| (*probe, (claim.as_deref(), statement.as_str())))
+                })
+                .unzip();
+            let refusals = catch::run_each(session, *role, &writes).await?;
+            let is_locked = refusals.iter().flatten().any(|refused| refused.code == LOCK_TIMEOUT);
             let mut was_probed = false;
-            for (probe, claim) in claims {
-                for statement in &statements {
-                    let refused = run_probe(session, *role, claim.as_deref(), statement).await?;
-                    let is_locked = refused.as_ref().is_some_and(|refused| refused.code == LOCK_TIMEOUT);
-                    if let Some(outcome) = outcome(refused, claim.as_deref(), statement, &table.name) {
-                        answers.add(*probe, outcome);
-                        was_probed = true;
-                    }
-                    if is_locked {
-                        // Each further probe would wait as long, and hold up the examinations of other boundaries.
-                        continue 'tables;
-                    }
+            for ((probe, (claim, statement)), refused) in probes.into_iter().zip(writes).zip(refusals) {
+                if let Some(outcome) = outcome(refused, claim, statement, &table.name) {
+                    answers.add(probe, outcome);
+                    was_probed = true;
                 }
             }
-            if may_write && !was_probed {
+            if is_locked {
+                // The probes of the other roles would wait as long, and hold up the examinations of other boundaries.
+                continue 'tables;
+            }
+            if !was_probed {
                 let subject =
                     role.map_or_else(|| "the operator's role".to_owned(), |role| format!("role {role:?}"));
                 answers.add(
@@ -110,19 +113,6 @@ async fn statements(
             .push(format!("insert into {name} ({}) select null where false", escape_identifier(&column)));
     }
     Ok(statements)
-}
-
-/// Runs one probe, and returns its error.
-async fn run_probe(
-    session: &Session,
-    role: Option<&str>,
-    claim: Option<&str>,
-    statement: &str,
-) -> Result<Option<CaughtError>, BackendError> {
-    let set = claim
-        .map(|claim| format!("; set local fencedlock.claim = {}", escape_literal(claim)))
-        .unwrap_or_default();
-    catch::run(session, &format!("begin{set}"), &catch::block(role, statement), "rollback").await
 }
 
 /// Evaluates a probe. Returns `None` if the role lacks the privilege for the statement.
