@@ -113,6 +113,8 @@ pub(super) struct InstalledGuard {
     /// The bodies of the functions in the order of [`FUNCTIONS`], and of the optional ones that exist; `None` when
     /// one is missing or is not SECURITY DEFINER.
     bodies: Option<Vec<String>>,
+    /// The hash of these bodies.
+    pub(super) hash: Option<String>,
     pub(super) tables: Vec<GuardedTable>,
     pub(super) missing: Vec<MissingTable>,
     /// The shared tables that still have the guard, although they are no longer declared.
@@ -211,11 +213,10 @@ impl InstalledGuard {
         };
         let is_current = record.serves(declaration);
         let was_installed = !record.guard.is_empty() && is_current;
-        let actual = self.hash(template);
-        if actual.as_ref() != Some(&record.guard) && !record.guard.is_empty() {
+        if self.hash.as_ref() != Some(&record.guard) && !record.guard.is_empty() {
             differences.altered.push("a function of the guard is missing or was altered".to_owned());
         }
-        let is_up_to_date = is_current && actual.as_deref() == Some(template.expected_hash().as_str());
+        let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
         if is_up_to_date && template.has_keys() && record.keys.is_none() {
             differences.altered.push("the table of the keys' fences is missing".to_owned());
         }
@@ -294,7 +295,7 @@ impl InstalledGuard {
     /// Whether the functions are those that were installed for this lock, by any version.
     pub(super) fn is_intact(&self, template: &GuardTemplate) -> bool {
         self.record.as_ref().is_some_and(|record| {
-            record.lock == template.names.lock && self.hash(template).as_ref() == Some(&record.guard)
+            record.lock == template.names.lock && self.hash.as_ref() == Some(&record.guard)
         })
     }
 
@@ -336,7 +337,7 @@ impl InstalledGuard {
 
     /// Whether the guard and its canary are both exactly what the template renders.
     pub(super) fn is_as_rendered(&self, template: &GuardTemplate) -> bool {
-        self.has_canary && self.hash(template) == Some(template.expected_hash())
+        self.has_canary && self.hash == Some(template.expected_hash())
     }
 
     /// Whether a table, partition or child has no intact trigger.
@@ -361,11 +362,6 @@ impl InstalledGuard {
     pub(super) fn require_tables(&self) -> Result<(), BackendError> {
         self.missing.first().map_or(Ok(()), |missing| Err(missing.error.clone()))
     }
-
-    /// The hash of the installed guard; `None` when a part is missing.
-    pub(super) fn hash(&self, template: &GuardTemplate) -> Option<String> {
-        self.bodies.as_ref().map(|bodies| template.hash(bodies.iter().map(String::as_str)))
-    }
 }
 
 /// Reads the installed guard and its canary. Read-only.
@@ -377,8 +373,8 @@ pub(super) async fn read(
     let canary = template.for_canary();
     let (canary_tables, missing) = tables::read(reader, &canary).await?;
     // In earlier versions, a guard and its canary have the same hash.
-    let is_current = installed.hash(template) == Some(template.expected_hash());
-    let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash(template) };
+    let is_current = installed.hash == Some(template.expected_hash());
+    let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash.clone() };
     let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
     // A table that was renamed keeps its guard until the declaration is corrected.
     let undeclared = if installed.missing.is_empty() {
@@ -403,7 +399,8 @@ pub(super) async fn read_without_canary(
         read_bodies(reader, template),
         read_record(reader, &template.names)
     )?;
-    Ok(InstalledGuard { record, bodies, tables, missing, undeclared: Vec::new(), has_canary: false })
+    let hash = bodies.as_ref().map(|bodies| template.hash(bodies.iter().map(String::as_str)));
+    Ok(InstalledGuard { record, bodies, hash, tables, missing, undeclared: Vec::new(), has_canary: false })
 }
 
 /// The hash of the installed functions; `None` when one is missing.
@@ -546,6 +543,7 @@ mod tests {
         InstalledGuard {
             record: Some(record),
             bodies: Some(FUNCTIONS.map(|f| template.body(f)).to_vec()),
+            hash: Some(template.expected_hash()),
             tables,
             missing: Vec::new(),
             undeclared: Vec::new(),
@@ -613,11 +611,12 @@ mod tests {
             compare(&installed(vec![table(1, true, Some('A')), table(2, true, None)]), GuardMode::Enforce, 2);
         assert_eq!((more.altered.len(), more.is_incomplete), (0, true), "a table was declared");
         let mut edited = good.clone();
-        edited.bodies.as_mut().unwrap()[0].push(' ');
+        edited.hash = Some("sha256:another".into());
         assert_eq!(compare(&edited, GuardMode::Enforce, 1).altered.len(), 1);
         let nothing = InstalledGuard {
             record: None,
             bodies: None,
+            hash: None,
             tables: vec![table(1, true, None)],
             missing: Vec::new(),
             undeclared: Vec::new(),

@@ -79,7 +79,7 @@ impl PolledBoundary {
             (limit.is_some(), no_claim_seen.is_some(), sharing::sharing_writers(session, &self.spec).await?);
         let mode = installed.mode(template);
         let needs_repair = mode.is_none() || installed.lacks_trigger();
-        let guard = (installed.hash(template), record.oid, &record.nonce, record.is_unlogged, record.keys);
+        let guard = (&installed.hash, record.oid, &record.nonce, record.is_unlogged, record.keys);
         let would_refuse = if mode == Some(GuardMode::Observe) { record.refused } else { 0 };
         Ok(Snapshot {
             state: digest(&(started, &installed.tables, guard, record.takes.are_refused(), limits)),

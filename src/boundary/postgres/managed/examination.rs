@@ -69,7 +69,7 @@ impl Postgres {
         let mut report = Report::from(Examination {
             guard_altered: altered,
             fence: installed.fence(&self.names),
-            ..Examination::begun(Self::PROFILE, String::new(), installed.hash(&template).unwrap_or_default())
+            ..Examination::begun(Self::PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
         });
         let result = self.audit_and_probe(
             (target, since),
@@ -358,7 +358,7 @@ async fn record_guard_state(
     examination: &mut Examination,
 ) -> Result<(), BackendError> {
     let record = installed.record.as_ref();
-    examination.guard = installed.hash(template).unwrap_or_default();
+    examination.guard = installed.hash.clone().unwrap_or_default();
     examination.fence = installed.fence(&template.names);
     examination.refused_takes =
         record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
