@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The age from which a read is no longer shared.
-pub(super) const MAX_AGE: Duration = Duration::from_secs(2);
+const MAX_AGE: Duration = Duration::from_secs(2);
 /// How long a running read holds back the next one, so that callers collect. One that hangs delays no others.
 const BATCH_TIME: Duration = Duration::from_millis(100);
 

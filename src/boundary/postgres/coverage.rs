@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
-const BATCH_TIME: Duration = Duration::from_secs(1);
+const BATCH_TIME: Duration = Duration::from_secs(2);
 
 /// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
 /// the time of the request.

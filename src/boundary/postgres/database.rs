@@ -28,7 +28,7 @@ use crate::{
         backend::{ChangeCallback, Urgency},
         error::BackendError,
         proof::{OtherGuard, ProbeResults},
-        recent::{MAX_AGE, RecentReads},
+        recent::RecentReads,
         report::ExamineError,
         weak_map::WeakMap,
     },
@@ -39,6 +39,8 @@ use crate::{
 const QUIET_TIME: Duration = Duration::from_millis(100);
 /// …or once it has waited this long, so that constant takeovers let no proof expire.
 const MAX_DEFERRAL: Duration = Duration::from_secs(5);
+/// The longest time between a fence read and the activation of the same takeover, on a busy API server.
+const MAX_TAKEOVER_TIME: Duration = Duration::from_secs(15);
 
 /// The databases of one operator, by namespace and a hash of the connection settings.
 #[derive(Clone, Default)]
@@ -108,13 +110,14 @@ impl Database {
         let now = Instant::now();
         {
             let mut fence_reads = self.fence_reads.lock();
-            fence_reads.retain(|_, requested| requested.elapsed() < MAX_AGE);
+            fence_reads.retain(|_, requested| requested.elapsed() < MAX_TAKEOVER_TIME);
             fence_reads.insert(boundary.clone(), now);
         }
         self.for_grant(now).await
     }
 
-    /// Returns a session for an activation. The first one after a fence read needs no newer connection.
+    /// Returns a session for an activation. The first one after a fence read may rely on any recent connection that was
+    /// opened since.
     pub(super) async fn for_activation(
         &self,
         boundary: &Declaration,
