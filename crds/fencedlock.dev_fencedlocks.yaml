@@ -727,6 +727,7 @@ spec:
                 - Enforced
                 type: string
             type: object
+            x-kubernetes-map-type: atomic
         required:
         - spec
         title: FencedLock

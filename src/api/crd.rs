@@ -787,8 +787,12 @@ fn complete(
             .ok_or_else(|| missing_path(at))?
             .insert("x-kubernetes-list-type".into(), json!("set"));
     }
+    let status = find(schema, "status").ok_or_else(|| missing_path("status"))?;
+    // The operator replaces the whole status. Tracking an owner for each of its fields would make every object
+    // larger, and every request slower.
+    status.insert("x-kubernetes-map-type".into(), json!("atomic"));
     // The default status makes tools that wait for `Ready` block until the operator writes one.
-    find(schema, "status").ok_or_else(|| missing_path("status"))?.insert(
+    status.insert(
         "default".into(),
         json!({"conditions": [{
             "type": super::conditions::lock::READY,

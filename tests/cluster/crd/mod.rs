@@ -6,6 +6,7 @@
 
 mod bounds;
 mod kubectl_output;
+mod managed_fields;
 mod offline;
 mod rules;
 mod transitions;

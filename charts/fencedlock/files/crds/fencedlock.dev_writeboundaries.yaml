@@ -2014,6 +2014,7 @@ spec:
                 - Proven
                 type: string
             type: object
+            x-kubernetes-map-type: atomic
         required:
         - spec
         title: WriteBoundary
