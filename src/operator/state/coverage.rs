@@ -47,7 +47,8 @@ fn share(
     Permissions { scope, writers, writable, exempt }: Permissions,
     targets: &Interner<Writable>,
 ) -> SharedPermissions {
-    let writable = writable.map(|all| all.into_iter().map(|target| targets.intern(target)).collect());
+    // Collecting from `into_iter` would keep the original allocation, which is many times larger.
+    let writable = writable.map(|mut all| all.drain(..).map(|target| targets.intern(target)).collect());
     Arc::new(Permissions { scope, writers, writable, exempt })
 }
 
@@ -294,4 +295,24 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
             Some(reason::LIMIT_NOT_ACCEPTED | reason::NOT_ACTIVATED | reason::FENCE_NOT_DURABLE)
         );
     (was_checked && (status.coverage.is_some() || !has_failed)).then_some(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::verdict::coverage::Target;
+
+    #[test]
+    fn shared_permissions_take_one_pointer_per_target() {
+        let table = |number| Writable {
+            target: Target::Sql { schema: "public".into(), name: format!("t{number}") },
+            parents: Vec::new(),
+            guard_ids: Vec::new(),
+        };
+        let writable = Ok((0..100).map(table).collect());
+        let permissions =
+            Permissions { scope: String::new(), writers: Vec::new(), writable, exempt: Vec::new() };
+        let shared = share(permissions, &Interner::default());
+        assert_eq!(shared.writable.as_ref().unwrap().capacity(), 100);
+    }
 }

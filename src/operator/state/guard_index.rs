@@ -100,3 +100,39 @@ impl GuardIndex {
         self.0.lock().subscribers.remove(key);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use tokio::time::Instant;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_proof_requeues_subscribers_later_and_a_lost_one_at_once() {
+        let spec = serde_json::json!({"lockRef": {"name": "a"}, "type": "External"});
+        let spec = serde_json::from_value(spec).unwrap();
+        let (index, queue, id) = (GuardIndex::default(), Queue::default(), GuardId::trigger("t"));
+        let publish = |is_proven| {
+            index.publish(
+                &Key::new("n", "a"),
+                Some((Guard::new("n", "a", &spec, is_proven), vec![id.clone()])),
+            );
+        };
+        publish(false);
+        index.subscribe(&Key::new("n", "b"), &queue, [&id].into_iter());
+        for (is_proven, delay) in [(true, DELAY_PER_SUBSCRIBER), (false, Duration::ZERO)] {
+            let (started, stop, waited) = (Instant::now(), CancellationToken::new(), Cell::new(None));
+            publish(is_proven);
+            let reconcile = async |_| {
+                waited.set(Some(started.elapsed()));
+                stop.cancel();
+                None
+            };
+            tokio::time::timeout(MAX_DELAY, queue.run(1, &stop, reconcile)).await.unwrap();
+            assert_eq!(waited.get(), Some(delay));
+        }
+    }
+}
