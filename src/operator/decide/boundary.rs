@@ -2,7 +2,7 @@
 //!
 //! Start with [`decide`]. The lock's reconcile performs activations; this module only reports their results.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{
     api::{
-        self, Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary, WriteBoundaryStatus,
-        conditions::Finding,
+        self, Drill, Fence, FencedLock, ProofSchedule, RefusedWrites, RiskAcceptance, WriteBoundary,
+        WriteBoundaryStatus, conditions::Finding,
     },
     boundary::{
         Owner, fence,
@@ -123,16 +123,24 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
     }
 }
 
-/// Whether a decision changes nothing but the fence, by one epoch, for a grant of the last 30 s.
+/// Whether a decision only moves the fence by one epoch, for a grant of the last 30 s. It may also renew a proof
+/// that lasts for another minute.
 pub(crate) fn only_reports_takeover(observed: &BoundarySnapshot<'_>, decision: &BoundaryDecision) -> bool {
     let (Some(before), next) = (&observed.boundary.status, &decision.status) else { return false };
     let grant = observed.lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
     let is_recent =
         grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
     let fences = before.fence.as_ref().zip(next.fence.as_ref());
-    // The messages of conditions may name the epoch.
+    let max_age = ProofSchedule::max_age_of(observed.boundary.spec.proof.as_ref());
+    let lasting_proof = before.proof.as_ref().filter(|proof| {
+        observed.now.duration_since(proof.proven_at.0).unsigned_abs() + Duration::from_mins(1) < max_age
+    });
     let rest = |status: &WriteBoundaryStatus| {
         let mut rest = WriteBoundaryStatus { fence: None, ..status.clone() };
+        if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
+            proof.proven_at.clone_from(&lasting.proven_at);
+        }
+        // The messages of conditions may name the epoch.
         rest.conditions.iter_mut().for_each(|condition| condition.message.clear());
         rest
     };
@@ -504,8 +512,11 @@ mod tests {
             serde_json::from_value(json!({"metadata": {"name": "a"}, "status": {"epoch": 8, "grant": grant},
             "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}}}))
             .unwrap();
-        let boundary = boundary("Postgres");
-        let may_wait = |second, status: serde_json::Value| {
+        let proof = |at: &str| json!({"provenAt": at, "server": "s", "guard": "g"});
+        let may_wait_after = |proven_at: Option<&str>, second, status: serde_json::Value| {
+            let mut boundary = boundary("Postgres");
+            let recorded = proven_at.map(|at| serde_json::from_value(proof(at)).unwrap());
+            boundary.status.as_mut().unwrap().proof = recorded;
             let decision = BoundaryDecision {
                 status: serde_json::from_value(status).unwrap(),
                 announcements: Vec::new(),
@@ -516,7 +527,12 @@ mod tests {
             let now = Timestamp::from_second(second).unwrap();
             only_reports_takeover(&BoundarySnapshot { now, ..observed(&boundary, &lock) }, &decision)
         };
+        let may_wait = |second, status| may_wait_after(None, second, status);
         let fence = |epoch: u64| json!({"epoch": epoch, "holder": "x"});
+        let renewed = json!({"fence": fence(8), "proof": proof(since)});
+        assert!(may_wait_after(Some("1969-12-31T23:50:00Z"), 1, renewed.clone()));
+        assert!(!may_wait_after(Some("1969-12-31T23:45:30Z"), 1, renewed.clone()), "it expires soon");
+        assert!(!may_wait(1, renewed), "it is the first");
         assert!(may_wait(1, json!({"fence": fence(8)})));
         assert!(!may_wait(30, json!({"fence": fence(8)})));
         assert!(!may_wait(1, json!({"fence": fence(9)})) && !may_wait(1, json!({"fence": fence(6)})));

@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Returns the lock's boundaries from the cache, and an error message if their watch is failing.
-pub(super) async fn cached_boundaries(
+pub(crate) async fn cached_boundaries(
     shard: &Shard,
     key: &Key,
     lock: &FencedLock,

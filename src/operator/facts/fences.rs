@@ -10,7 +10,7 @@ use crate::{
     boundary::{self, Backend, Owner, fence::owner},
     epoch::mint::TrustedFence,
     operator::{
-        decide::{BoundaryEntryState, LockSnapshot, UnreadFence},
+        decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, UnreadFence},
         objects::key::{Key, key_of, spec_version},
         shard::{FenceRead, Shard},
         state::background::{JobFailure, Progress},
@@ -41,9 +41,8 @@ type ReadableBoundaries = Vec<(String, Arc<WriteBoundary>, Arc<dyn Backend>)>;
 /// Starts reading the fences of all boundaries that have a backend. The reads are independent of the Lease,
 /// which may change while a boundary is slow to respond. A result is valid until it expires or is used to
 /// mint an epoch.
-pub(crate) fn start_reads(shard: &Arc<Shard>, observed: &LockSnapshot) -> ReadableBoundaries {
-    let lock = key_of(&*observed.lock);
-    let present = observed.boundaries.iter().filter_map(|entry| match &entry.state {
+pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEntry]) -> ReadableBoundaries {
+    let present = entries.iter().filter_map(|entry| match &entry.state {
         BoundaryEntryState::Present { object, .. } => {
             Some((entry.name.clone(), Arc::clone(object), shard.backends.backend(object)?))
         }
@@ -55,18 +54,18 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, observed: &LockSnapshot) -> Readab
         matches!(read, Some(Progress::Done((at, _))) if at.elapsed() > max_read_age(shard))
     };
     if boundaries.iter().any(is_expired) {
-        forget_fences(shard, observed);
+        forget_fences(shard, entries);
     }
     for (_, object, backend) in &boundaries {
         let work = || observe(shard, Arc::clone(backend));
-        shard.fence_reads.get_or_start(&key_of(&**object), &spec_version(object), work, waker(shard, &lock));
+        shard.fence_reads.get_or_start(&key_of(&**object), &spec_version(object), work, waker(shard, lock));
     }
     boundaries
 }
 
 /// Reads the fences into `observed`, waiting at most `READ_WAIT`.
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
-    let boundaries = start_reads(shard, observed);
+    let boundaries = start_reads(shard, &key_of(&*observed.lock), &observed.boundaries);
     let keys: Vec<_> = boundaries.iter().map(|(_, object, _)| key_of(&**object)).collect();
     shard.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
     if keys.iter().any(|key| shard.fence_reads.is_running(key)) {
@@ -101,8 +100,8 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
 }
 
 /// Discards the cached fence reads, so that the next minting repeats them.
-pub(crate) fn forget_fences(shard: &Shard, observed: &LockSnapshot) {
-    for entry in &observed.boundaries {
+pub(crate) fn forget_fences(shard: &Shard, entries: &[BoundaryEntry]) {
+    for entry in entries {
         if let BoundaryEntryState::Present { object, .. } = &entry.state {
             shard.fence_reads.forget(&key_of(&**object));
         }

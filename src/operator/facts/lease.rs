@@ -19,6 +19,15 @@ use crate::{
     },
 };
 
+/// Whether the cached Lease names another holder than the lock's grant.
+pub(crate) fn is_taken_over(shard: &Shard, key: &Key, lock: &FencedLock) -> bool {
+    let grant = lock.status.as_ref().and_then(|status| status.grant.as_ref());
+    let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.leases.followed_by(key)) else {
+        return false;
+    };
+    matches!(lease.holder, Ok(Some(holder)) if holder != grant.holder)
+}
+
 pub(super) async fn read_lease(
     shard: &Shard,
     key: &Key,

@@ -3,7 +3,7 @@
 pub(crate) mod boundaries;
 pub(crate) mod boundary;
 pub(crate) mod fences;
-mod lease;
+pub(crate) mod lease;
 pub(crate) mod ledger;
 pub(crate) mod lock;
 pub(crate) mod orphans;

@@ -63,6 +63,12 @@ async fn reconcile_lock(
     let started = Instant::now();
     let mut lock = cached;
     let mut freshness = Freshness::Cached;
+    if facts::lease::is_taken_over(shard, key, &lock) {
+        // A decision from the caches would only ask for these reads, after a request for the new holder's pod.
+        let (boundaries, _) = facts::boundaries::cached_boundaries(shard, key, &lock).await;
+        facts::fences::start_reads(shard, key, &boundaries);
+        freshness = Freshness::LeaseRead;
+    }
     for _ in 0..MAX_ATTEMPTS {
         let mut observed = facts::lock::gather(shard, Arc::clone(&lock), freshness).await?;
         let mut decision = decide(&observed);
@@ -72,7 +78,7 @@ async fn reconcile_lock(
                 RequiredRead::FreshReads => {
                     if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
                         // Start the fence reads early: minting needs them, and they are the slowest.
-                        facts::fences::start_reads(shard, &observed);
+                        facts::fences::start_reads(shard, key, &observed.boundaries);
                     }
                     observed = facts::lock::gather(shard, Arc::clone(&lock), Freshness::LeaseRead).await?;
                 }
@@ -172,7 +178,7 @@ async fn apply(
     shard.track_highest_epoch(&recorded);
     shard.recent_writes.record_write(key, &recorded.status.clone().unwrap_or_default(), Instant::now());
     if before.epoch != decision.status.epoch {
-        facts::fences::forget_fences(shard, observed);
+        facts::fences::forget_fences(shard, &observed.boundaries);
     }
     shard.events.publish(&*recorded, decision.announcements.clone());
     Ok(ApplyOutcome::Stored(recorded, None))
