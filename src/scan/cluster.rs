@@ -117,8 +117,13 @@ impl ClusterReader {
 
     /// Lists all objects to audit. Reports progress to `bar`, and clears it at the end.
     pub(crate) async fn list_all(&mut self, bar: &ProgressBar) -> Result<Vec<AuditItem>, ScanError> {
-        let mut all = self.list::<FencedLock>(bar).await?;
-        all.extend(self.list::<WriteBoundary>(bar).await?);
+        // Two lists at once, so that the API server encodes one page while this process parses another.
+        let (mut second, hidden) = (self.fresh(), ProgressBar::hidden());
+        let (locks, boundaries) =
+            futures::join!(self.list::<FencedLock>(bar), second.list::<WriteBoundary>(&hidden));
+        let mut all = locks?;
+        all.extend(boundaries?);
+        self.notes.append(&mut second.notes);
         all.extend(self.list_inventory(bar).await?);
         bar.finish_and_clear();
         Ok(all)
@@ -280,8 +285,9 @@ fn is_required<K: Resource<DynamicType = ()>>() -> bool {
 /// Converts a list item to JSON and adds `apiVersion` and `kind`, which list items omit.
 fn with_type_meta<K: Resource<DynamicType = ()>>(mut object: DynamicObject) -> Value {
     object.managed_fields_mut().clear();
-    let mut value = serde_json::to_value(object).unwrap_or_default();
+    let mut value = object.data;
     if let Some(fields) = value.as_object_mut() {
+        fields.insert("metadata".into(), serde_json::to_value(object.metadata).unwrap_or_default());
         fields.insert("apiVersion".into(), K::api_version(&()).into());
         fields.insert("kind".into(), K::kind(&()).into());
     }
