@@ -82,7 +82,7 @@ async fn a_guard_is_installed_and_removed_manually() {
 
     let root = db.url("postgres");
     let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team"], "", Some(&root));
-    assert!(code == 1 && text.contains("--yes") && text.contains("Observe"), "{text}");
+    assert!(code == 1 && text.contains("--yes") && text.contains("delete the WriteBoundary"), "{text}");
     assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002", "nothing was done");
     let (code, text) = fencedlock(&["guard", "remove", "db", "-n", "team", "--yes"], "", Some(&root));
     assert!(code == 0 && text.contains("public.t"), "{text}");
