@@ -140,6 +140,7 @@ async fn at_rest(
     results.add("fleet_verdicts_withdrawn", (statuses.withdrawn() - withdrawn) as f64, "locks", AtMost(0.0));
     results.add("fleet_connections_per_credential", connections as f64, "connections", AtMost(10.0));
     results.add("fleet_rss_mib", operator.memory("VmRSS"), "MiB", AtMost(64.0));
+    results.add("fleet_sessions_mib", server.session_memory(), "MiB", Goal::None);
     results.add("fleet_growth_kib", (fleet.size().await - size) / 1024.0, "KiB", Goal::None);
 }
 

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::support::Server;
+use crate::{memory::status_field_mib, support::Server};
 
 pub struct ServerProcesses {
     postmaster: String,
@@ -41,9 +41,8 @@ impl ServerProcesses {
         while started.elapsed() < duration {
             let mut by_role = HashMap::<String, usize>::new();
             for pid in self.pids() {
-                let title = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-                if let Some(role) = title.split(' ').nth(1).filter(|role| role.starts_with("operator")) {
-                    *by_role.entry(role.to_owned()).or_default() += 1;
+                if let Some(role) = operator_role(&pid) {
+                    *by_role.entry(role).or_default() += 1;
                 }
             }
             peak = by_role.into_values().fold(peak, usize::max);
@@ -52,8 +51,20 @@ impl ServerProcesses {
         peak
     }
 
+    /// The private memory of the operator's sessions, in MiB.
+    pub fn session_memory(&self) -> f64 {
+        let sessions = self.pids().into_iter().filter(|pid| operator_role(pid).is_some());
+        sessions.filter_map(|pid| status_field_mib(pid.parse().unwrap(), "RssAnon")).sum()
+    }
+
     pub fn signal(&self, signal: &str) {
         // A process may end before it gets the signal.
         Command::new("kill").arg(signal).args(self.pids()).output().unwrap();
     }
+}
+
+/// The role of a server process, if it is one of the operator's.
+fn operator_role(pid: &str) -> Option<String> {
+    let title = fs::read_to_string(format!("/proc/{pid}/cmdline")).ok()?;
+    title.split(' ').nth(1).filter(|role| role.starts_with("operator")).map(str::to_owned)
 }
