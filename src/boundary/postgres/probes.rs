@@ -57,16 +57,16 @@ pub(super) async fn on_tables(
             if statements.is_empty() {
                 continue;
             }
-            let (probes, writes): (Vec<Probe>, Vec<_>) = claims
+            let (probes, attempts): (Vec<Probe>, Vec<_>) = claims
                 .iter()
                 .flat_map(|(probe, claim)| {
                     statements.iter().map(move |statement| (*probe, (claim.as_deref(), statement.as_str())))
                 })
                 .unzip();
-            let refusals = catch::run_each(session, *role, &writes).await?;
+            let refusals = catch::run_each(session, *role, &attempts).await?;
             let is_locked = refusals.iter().flatten().any(|refused| refused.code == LOCK_TIMEOUT);
             let mut was_probed = false;
-            for ((probe, (claim, statement)), refused) in probes.into_iter().zip(writes).zip(refusals) {
+            for ((probe, (claim, statement)), refused) in probes.into_iter().zip(attempts).zip(refusals) {
                 if let Some(outcome) = outcome(refused, claim, statement, &table.name) {
                     answers.add(probe, outcome);
                     was_probed = true;
