@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures::{FutureExt, future::BoxFuture};
-use postgres_protocol::escape::{escape_identifier, escape_literal};
+use postgres_protocol::escape::escape_literal;
 
 use super::{
     catch::{self, CaughtError},
@@ -161,7 +161,7 @@ impl<'a> PostgresCanary<'a> {
     }
 
     pub(super) fn set_role(&self) -> String {
-        self.writer.map(|role| format!("set local role {};", escape_identifier(role))).unwrap_or_default()
+        catch::set_role(self.writer)
     }
 
     /// Runs `statement` as the writer role, between the `begin` and `end` statements.

@@ -56,7 +56,8 @@ pub(super) fn block(role: Option<&str>, statement: &str) -> String {
     format!("do {}; select current_setting('{ERROR_SETTING}', true)", escape_literal(&body))
 }
 
-fn set_role(role: Option<&str>) -> String {
+/// The statement that switches to a role for the transaction, or nothing.
+pub(super) fn set_role(role: Option<&str>) -> String {
     role.map(|role| format!("set local role {};", escape_identifier(role))).unwrap_or_default()
 }
 
