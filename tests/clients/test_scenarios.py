@@ -223,7 +223,7 @@ def test_sql_that_would_drop_the_claim_is_rejected(worker: Session, run: Run) ->
     run.take()
     stale = run.insert("stale")
     endings = ["commit", "commit and chain", "select 1; rollback work", "rollback to s"]
-    for statement in ["BEGIN", "/** a * tag **/ start transaction", "commit", *(f"{ending}; {stale}" for ending in endings)]:
+    for statement in ["BEGIN", "/* tag */ start transaction", "/** a * tag **/ start transaction", "commit", *(f"{ending}; {stale}" for ending in endings)]:
         assert "transaction API" in worker.expect("error", "exec", statement)
     worker.lost("exec", f"create index on deferred (run); {stale}")
     assert run.rows() == []

@@ -611,7 +611,9 @@ mod tests {
             compare(&installed(vec![table(1, true, Some('A')), table(2, true, None)]), GuardMode::Enforce, 2);
         assert_eq!((more.altered.len(), more.is_incomplete), (0, true), "a table was declared");
         let mut edited = good.clone();
-        edited.hash = Some("sha256:another".into());
+        let bodies = edited.bodies.as_mut().unwrap();
+        bodies[0].push(' ');
+        edited.hash = Some(template(GuardMode::Enforce).hash(bodies.iter().map(String::as_str)));
         assert_eq!(compare(&edited, GuardMode::Enforce, 1).altered.len(), 1);
         let nothing = InstalledGuard {
             record: None,
