@@ -1,17 +1,21 @@
 //! Shares reads among the operations that are requested at about the same time.
 
-use std::{collections::HashMap, hash::Hash, sync::Arc, time::Duration};
+use std::{collections::HashMap, convert::Infallible, hash::Hash, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout, timeout_at};
 
-/// The age from which a read is no longer shared.
-const MAX_AGE: Duration = Duration::from_secs(2);
-/// How long a running read holds back the next one, so that callers collect. One that hangs delays no others.
-const BATCH_TIME: Duration = Duration::from_millis(100);
+const DEFAULT_MAX_AGE: Duration = Duration::from_secs(2);
 
 /// The latest read of each key.
-pub(super) struct RecentReads<K, T>(Mutex<HashMap<K, Arc<Read<T>>>>);
+///
+/// A slow server must not get more reads than a fast one, or it would become slower still. So the callers that give
+/// up on a read share the next one too.
+pub(super) struct RecentReads<K, T> {
+    reads: Mutex<HashMap<K, Arc<Read<T>>>>,
+    /// The age from which a read is no longer shared.
+    max_age: Duration,
+}
 
 struct Read<T> {
     began: Instant,
@@ -19,65 +23,70 @@ struct Read<T> {
     result: tokio::sync::Mutex<Option<T>>,
 }
 
+impl<K, T> RecentReads<K, T> {
+    pub(super) fn new(max_age: Duration) -> Self {
+        Self { reads: Mutex::default(), max_age }
+    }
+}
+
 impl<K, T> Default for RecentReads<K, T> {
     fn default() -> Self {
-        Self(Mutex::default())
+        Self::new(DEFAULT_MAX_AGE)
     }
 }
 
-impl<K: Eq + Hash, T: Clone> RecentReads<K, T> {
-    /// Returns the result of a read that began at or after `since`, and at most [`MAX_AGE`] before this call.
-    /// Runs `read` if there is none, or if the shared read does not end within that time.
+impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
+    /// Returns the result of a read that began at or after `since`, and at most the maximum age before this call.
+    /// Runs `read` if there is none.
     pub(super) async fn get(&self, key: K, since: Instant, read: impl Future<Output = T>) -> T {
-        let since = Instant::now().checked_sub(MAX_AGE).map_or(since, |oldest| oldest.max(since));
-        let earlier = self.0.lock().get(&key).filter(|read| read.began < since).cloned();
-        if let Some(earlier) = earlier {
-            drop(tokio::time::timeout_at(earlier.began + BATCH_TIME, earlier.result.lock()).await);
-        }
-        let shared = self.latest(key, since);
-        let Ok(mut result) = tokio::time::timeout(MAX_AGE, shared.result.lock()).await else {
-            return read.await;
-        };
-        match &*result {
-            Some(result) => result.clone(),
-            None => result.insert(read.await).clone(),
-        }
+        let Ok(result) = self.get_ok(key, since, async { Ok::<_, Infallible>(read.await) }).await;
+        result
     }
 
-    fn latest(&self, key: K, since: Instant) -> Arc<Read<T>> {
-        let mut reads = self.0.lock();
-        if let Some(read) = reads.get(&key).filter(|read| read.began >= since) {
-            return Arc::clone(read);
-        }
-        reads.retain(|_, read| read.began.elapsed() < MAX_AGE);
-        let read = Arc::new(Read { began: Instant::now(), result: None.into() });
-        reads.insert(key, Arc::clone(&read));
-        read
-    }
-}
-
-impl<K: Eq + Hash, T: Clone> RecentReads<K, Option<T>> {
-    /// Like [`Self::get`], but shares no failure: after one, each caller runs its own read.
+    /// Like [`Self::get`], but shares no failure: after one, the next caller runs its read.
     pub(super) async fn get_ok<E>(
         &self,
         key: K,
         since: Instant,
         read: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let mut read = std::pin::pin!(read);
-        let mut failure = None;
-        let run = async { read.as_mut().await.map_err(|error| failure = Some(error)).ok() };
-        let shared = self.get(key, since, run).await;
-        match (shared, failure) {
-            (Some(result), _) => Ok(result),
-            (None, Some(failure)) => Err(failure),
-            (None, None) => read.await,
+        let mut since = Instant::now().checked_sub(self.max_age).map_or(since, |oldest| oldest.max(since));
+        // A running read holds back the next one for a while, so that callers collect.
+        let earlier = self.reads.lock().get(&key).filter(|read| read.began < since).cloned();
+        if let Some(earlier) = earlier {
+            drop(timeout_at(earlier.began + self.max_age / 4, earlier.result.lock()).await);
         }
+        let mut patience = self.max_age;
+        loop {
+            let shared = self.latest(key.clone(), since);
+            if let Ok(mut result) = timeout(patience, shared.result.lock()).await {
+                return match &*result {
+                    Some(result) => Ok(result.clone()),
+                    None => Ok(result.insert(read.await?).clone()),
+                };
+            }
+            // Its connection may be dead. If it is only slow, the next read needs more time.
+            since = shared.began + Duration::from_nanos(1);
+            patience *= 2;
+        }
+    }
+
+    fn latest(&self, key: K, since: Instant) -> Arc<Read<T>> {
+        let mut reads = self.reads.lock();
+        if let Some(read) = reads.get(&key).filter(|read| read.began >= since) {
+            return Arc::clone(read);
+        }
+        reads.retain(|_, read| read.began.elapsed() < self.max_age);
+        let read = Arc::new(Read { began: Instant::now(), result: None.into() });
+        reads.insert(key, Arc::clone(&read));
+        read
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use futures::future::{join_all, pending};
     use tokio::time::sleep;
 
@@ -110,7 +119,7 @@ mod tests {
         let (reads, requested) = (RecentReads::default(), Instant::now());
         let first = reads.get((), requested, read()).await;
         assert_eq!(reads.get((), requested, read()).await, first);
-        sleep(MAX_AGE).await;
+        sleep(DEFAULT_MAX_AGE).await;
         assert!(reads.get((), requested, read()).await > first);
     }
 
@@ -126,14 +135,28 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_read_that_hangs_does_not_block_other_callers() {
-        let (reads, start) = (RecentReads::default(), Instant::now());
-        let call = async |millisecond| {
-            sleep(Duration::from_millis(1)).await;
-            reads.get((), start + Duration::from_millis(millisecond), read()).await - start
-        };
-        tokio::select! {
-            _ = reads.get((), start, pending()) => unreachable!(),
-            began = join_all([0, 1].map(call)) => assert_eq!(began, [MAX_AGE + Duration::from_millis(1), BATCH_TIME]),
+        // One caller may share that read, and the other was requested after it began.
+        for (requested, wait) in [(0, DEFAULT_MAX_AGE + Duration::from_millis(1)), (1, DEFAULT_MAX_AGE / 4)] {
+            let (reads, start) = (RecentReads::default(), Instant::now());
+            let call = async {
+                sleep(Duration::from_millis(1)).await;
+                reads.get((), start + Duration::from_millis(requested), read()).await
+            };
+            tokio::select! {
+                _ = reads.get((), start, pending()) => unreachable!(),
+                began = call => assert_eq!(began - start, wait),
+            }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_callers_of_a_slow_read_do_not_each_start_another() {
+        let (reads, requested, count) = (RecentReads::default(), Instant::now(), Cell::new(0));
+        let slow_read = async || {
+            count.set(count.get() + 1);
+            sleep(DEFAULT_MAX_AGE * 3).await;
+        };
+        join_all((0..200).map(|_| reads.get((), requested, slow_read()))).await;
+        assert_eq!(count.get(), 3);
     }
 }

@@ -3,6 +3,7 @@
 use std::{
     net::SocketAddr,
     sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
 };
 
 use fencedlock::{
@@ -141,6 +142,19 @@ async fn blocked_activations_do_not_delay_another_lock() {
         stalled.batch_execute("rollback").await.unwrap();
     };
     let (outcomes, ()) = tokio::join!(join_all(blocked.iter().map(|one| activate(one, 2, "b"))), other_lock);
+    assert!(outcomes.iter().all(|outcome| *outcome == Activation::Activated), "{outcomes:?}");
+}
+
+#[tokio::test]
+async fn takeovers_on_a_slow_server_do_not_use_up_its_connections() {
+    let db = Db::new().await;
+    let proxy = Proxy::to(local(db.port)).await;
+    let db = Db { port: proxy.address.port(), ..db };
+    let fleet = fleet(&db, 40).await;
+    activate_all(&fleet, 1).await;
+    db.admin.batch_execute(&format!("alter role {} connection limit 20", db.operator)).await.unwrap();
+    proxy.slow_down(Duration::from_millis(100));
+    let outcomes = join_all(fleet.iter().map(|boundary| activate(boundary, 2, "b"))).await;
     assert!(outcomes.iter().all(|outcome| *outcome == Activation::Activated), "{outcomes:?}");
 }
 

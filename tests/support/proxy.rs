@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use tokio::{
@@ -21,8 +22,8 @@ pub struct Proxy {
     generation: Arc<watch::Sender<u64>>,
     /// New connections are closed at once.
     refuses: Arc<AtomicBool>,
-    /// Whether data from clients is held back.
-    holds: watch::Sender<bool>,
+    /// The delay of data from clients. `None` holds it back.
+    delay: watch::Sender<Option<Duration>>,
     /// Replaces the targets for new connections.
     redirected: watch::Sender<Option<SocketAddr>>,
     accepting: tokio::task::JoinHandle<()>,
@@ -41,8 +42,8 @@ impl Proxy {
         let generations = Arc::clone(&generation);
         let refuses = Arc::new(AtomicBool::new(false));
         let refused = Arc::clone(&refuses);
-        let holds = watch::Sender::new(false);
-        let held = holds.subscribe();
+        let delay = watch::Sender::new(Some(Duration::ZERO));
+        let delays = delay.subscribe();
         let (redirected, redirection) = watch::channel(None);
         let accepting = tokio::spawn(async move {
             let mut next = targets.into_iter().cycle();
@@ -52,10 +53,10 @@ impl Proxy {
                 }
                 let target = redirection.borrow().unwrap_or(target);
                 let Ok(server) = TcpStream::connect(target).await else { continue };
-                tokio::spawn(pipe(client, server, generations.subscribe(), held.clone()));
+                tokio::spawn(pipe(client, server, generations.subscribe(), delays.clone()));
             }
         });
-        Self { address, generation, refuses, holds, redirected, accepting }
+        Self { address, generation, refuses, delay, redirected, accepting }
     }
 
     /// Leads new connections to another target. Existing ones keep working.
@@ -73,7 +74,12 @@ impl Proxy {
 
     /// Holds back or releases data from clients, to simulate network delay.
     pub fn hold(&self, holds: bool) {
-        self.holds.send_replace(holds);
+        self.delay.send_replace((!holds).then_some(Duration::ZERO));
+    }
+
+    /// Delays all data from clients, to simulate a slow server.
+    pub fn slow_down(&self, delay: Duration) {
+        self.delay.send_replace(Some(delay));
     }
 
     /// Stops forwarding on existing connections without closing them. New connections work.
@@ -94,14 +100,14 @@ async fn pipe(
     client: TcpStream,
     server: TcpStream,
     mut generations: watch::Receiver<u64>,
-    mut held: watch::Receiver<bool>,
+    mut delays: watch::Receiver<Option<Duration>>,
 ) {
     let initial_generation = *generations.borrow_and_update();
     let (mut client_reader, mut client_writer) = client.into_split();
     let (mut server_reader, mut server_writer) = server.into_split();
     let forwarding = async {
         tokio::select! {
-            () = copy(&mut client_reader, &mut server_writer, Some(&mut held)) => {}
+            () = copy(&mut client_reader, &mut server_writer, Some(&mut delays)) => {}
             () = copy(&mut server_reader, &mut client_writer, None) => {}
         }
     };
@@ -118,14 +124,15 @@ async fn pipe(
 async fn copy(
     from: &mut (impl AsyncReadExt + Unpin),
     to: &mut (impl AsyncWriteExt + Unpin),
-    mut held: Option<&mut watch::Receiver<bool>>,
+    mut delays: Option<&mut watch::Receiver<Option<Duration>>>,
 ) {
     let mut buffer = vec![0; 64 * 1024];
     while let Ok(count @ 1..) = from.read(&mut buffer).await {
-        if let Some(held) = &mut held
-            && held.wait_for(|holds| !holds).await.is_err()
-        {
-            return;
+        if let Some(delays) = &mut delays {
+            let Ok(Some(delay)) = delays.wait_for(Option::is_some).await.map(|delay| *delay) else { return };
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
         }
         if to.write_all(&buffer[..count]).await.is_err() {
             return;

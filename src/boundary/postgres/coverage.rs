@@ -23,6 +23,7 @@ pub(crate) async fn read(
     roles: &[String],
 ) -> Result<Permissions, BackendError> {
     drop(tokio::time::timeout_at(requested + BATCH_TIME, database.examinations.pass()).await);
+    let _turn = database.permission_reads.enter(async {}).await;
     let read = async {
         let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
         let permissions = query(&session, namespace, store_id, roles).await?;

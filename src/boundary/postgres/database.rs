@@ -10,7 +10,7 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::time::Instant;
 
 use super::{
     bypass::DatabaseFacts,
@@ -41,6 +41,11 @@ const QUIET_TIME: Duration = Duration::from_millis(100);
 const MAX_DEFERRAL: Duration = Duration::from_secs(5);
 /// The longest time between a fence read and the activation of the same takeover, on a busy API server.
 const MAX_TAKEOVER_TIME: Duration = Duration::from_secs(15);
+/// How long the results of a canary, and the permissions of writer roles, are shared. It is the period of the checks,
+/// within which a change goes unnoticed anyway.
+const MAX_RESULT_AGE: Duration = super::poll::PERIOD;
+/// How long an activation waits for its turn to install. After a longer wait, its timeout could cancel the installation.
+const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(4);
 
 /// The databases of one operator, by namespace and a hash of the connection settings.
 #[derive(Clone, Default)]
@@ -65,9 +70,13 @@ pub(crate) struct Database {
     pub(super) pool: Pool,
     pub(super) poller: Poller,
     grants: Lane,
+    blocked_grants: Lane,
     installations: Lane,
     pub(super) examinations: Lane,
     urgent_examinations: Lane,
+    /// The installations by examinations, which would otherwise time out while they wait for each other on the server.
+    pub(super) repairs: Lane,
+    pub(super) permission_reads: Lane,
     /// When a fence read or an activation was last requested.
     last_grant: Mutex<Option<Instant>>,
     /// When each boundary's recent fence read was requested.
@@ -75,30 +84,35 @@ pub(crate) struct Database {
     facts: Reads<(), Result<Arc<DatabaseFacts>, BackendError>>,
     guard_list: GuardList,
     guards: Reads<(), Result<Arc<[OtherGuard]>, BackendError>>,
-    /// By the kind of guard. `None` unless every probe passed.
-    canaries: Reads<String, Option<ProbeResults>>,
+    /// By the kind of guard. Only results in which every probe passed.
+    canaries: Reads<String, ProbeResults>,
     /// By the store's ID and the writer roles.
     pub(super) permissions: RecentReads<(String, Vec<String>), Result<Permissions, BackendError>>,
 }
 
 impl Database {
     pub(super) fn new(access: Connector) -> Arc<Self> {
-        let examinations = || Lane::new(1, Duration::from_millis(500), 4);
+        // The limits keep a slow server, on which every operation counts as blocked, from running out of connections.
+        let examinations = || Lane::new(1, Duration::from_millis(500), 3);
+        let one_at_a_time = || Lane::new(1, Duration::from_secs(3), 2);
         Arc::new(Self {
             access,
             pool: Pool::default(),
             poller: Poller::default(),
-            grants: Lane::new(4, Duration::from_millis(150), Semaphore::MAX_PERMITS),
-            installations: Lane::new(1, Duration::from_secs(1), 4),
+            grants: Lane::new(4, Duration::from_millis(150), 12),
+            blocked_grants: Lane::new(12, Duration::ZERO, 12),
+            installations: one_at_a_time(),
             examinations: examinations(),
             urgent_examinations: examinations(),
+            repairs: one_at_a_time(),
+            permission_reads: one_at_a_time(),
             last_grant: Mutex::default(),
             fence_reads: Mutex::default(),
             facts: RecentReads::default(),
             guard_list: GuardList::default(),
             guards: RecentReads::default(),
-            canaries: RecentReads::default(),
-            permissions: RecentReads::default(),
+            canaries: RecentReads::new(MAX_RESULT_AGE),
+            permissions: RecentReads::new(MAX_RESULT_AGE),
         })
     }
 
@@ -128,15 +142,22 @@ impl Database {
 
     /// Returns a session for an activation that was blocked before, and would only hold up the queue.
     pub(super) async fn for_blocked_activation(&self) -> Result<(Session, Turn), BackendError> {
-        let (_, session) = self.connect(Instant::now()).await.map_err(ExamineError::into_inner)?;
-        Ok((session, Turn::default()))
+        let requested = Instant::now();
+        let turn = self.blocked_grants.enter(async {}).await;
+        let (_, session) = self.connect(requested).await.map_err(ExamineError::into_inner)?;
+        Ok((session, turn))
     }
 
     /// Returns a session for an activation that has to install the guard. The server runs one installation at a
     /// time, so the others wait here, where they need no connection and delay no takeover.
     pub(super) async fn for_installation(&self) -> Result<(Session, Turn), BackendError> {
         let requested = Instant::now();
-        let turn = self.installations.enter(async {}).await;
+        let turn = tokio::time::timeout(MAX_INSTALLATION_WAIT, self.installations.enter(async {})).await;
+        let turn = turn.map_err(|_| {
+            BackendError::Refused(
+                "the guards of other boundaries in this database are installed first".to_owned(),
+            )
+        })?;
         let (_, session) = self.connect(requested).await.map_err(ExamineError::into_inner)?;
         Ok((session, turn))
     }

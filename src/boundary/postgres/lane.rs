@@ -15,7 +15,6 @@ pub(super) struct Lane {
 }
 
 /// An operation's place in a lane, until it is dropped.
-#[derive(Default)]
 pub(super) struct Turn {
     _running: Option<OwnedSemaphorePermit>,
     /// Holds a permit of [`Lane::prompt`] until the operation counts as blocked.

@@ -29,7 +29,7 @@ use crate::boundary::{
 };
 
 /// The time between two checks.
-const PERIOD: Duration = Duration::from_secs(10);
+pub(super) const PERIOD: Duration = Duration::from_secs(10);
 /// The timeout of each step. It ends the round, so that the next one does not inherit a connection that hangs.
 const TIMEOUT: Duration = Duration::from_secs(8);
 /// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit an

@@ -18,8 +18,8 @@ use crate::boundary::{access::Connector, recent::RecentReads, report::ExamineErr
 
 /// How long a session stays open without work. It occupies a slot on the server, and blocks DROP DATABASE.
 const IDLE_TIME: Duration = Duration::from_secs(2);
-/// The time in which an open session must respond. A connection can die without being closed.
-const PING_TIMEOUT: Duration = Duration::from_millis(500);
+/// The least time that an open session gets to respond. A connection can die without being closed.
+const MIN_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 struct Idle {
@@ -53,13 +53,15 @@ pub(super) struct Pool {
 pub(super) struct Primary {
     pub(super) config: ConnectionConfig,
     identity: Arc<str>,
+    /// At least as long as that connection took to open, so that a slow server keeps its sessions.
+    ping_timeout: Duration,
 }
 
 impl Primary {
     /// Whether an open session is equivalent to a new one.
     pub(super) async fn accepts(&self, session: &Session) -> bool {
         session.identity == self.identity
-            && tokio::time::timeout(PING_TIMEOUT, session.client.check_connection())
+            && tokio::time::timeout(self.ping_timeout, session.client.check_connection())
                 .await
                 .is_ok_and(|response| response.is_ok())
     }
@@ -74,13 +76,15 @@ impl Pool {
     ) -> Result<Arc<Primary>, ExamineError> {
         let connect = async {
             let config = access.connection_config().await?;
+            let started = Instant::now();
             let session = config.with_generic_plans().connect_to_examine().await?;
+            let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
             let identity = Arc::clone(&session.identity);
             self.idle.lock().close_other_than(&identity);
             if self.idle.lock().sessions.is_empty() {
                 self.release(session);
             }
-            Ok(Arc::new(Primary { config, identity }))
+            Ok(Arc::new(Primary { config, identity, ping_timeout }))
         };
         self.primary.get((), since, connect).await
     }

@@ -6,7 +6,7 @@ use super::{acl::Command, basis::PolledBasis, shared_poll::SharedPoll};
 use crate::boundary::{recent::RecentReads, weak_map::WeakMap};
 
 /// Boundaries share connections and replies only if they have equal keys.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct ServerKey {
     pub(super) namespace: String,
     /// A digest of the primary's address, the login and the certificates.
@@ -24,5 +24,5 @@ pub struct SharedState {
     pub(super) polls: WeakMap<ServerKey, SharedPoll>,
     /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server examined at once. Parsing it
     /// for each of them would stall the operator.
-    pub(super) commands: RecentReads<ServerKey, Option<Arc<[Command]>>>,
+    pub(super) commands: RecentReads<ServerKey, Arc<[Command]>>,
 }
