@@ -60,6 +60,22 @@ impl Coverage {
         matches!((&self.awaiting_proof, &self.uncovered), (Some(awaiting), Some(all)) if awaiting.count == all.count)
     }
 
+    /// Whether `next` differs only in how many of the other locks are proven, and still awaits more than it can list.
+    pub(crate) fn only_progresses_to(&self, next: &Self) -> bool {
+        let rest = |coverage: &Self| Self {
+            guarded_by_other_locks: None,
+            uncovered: None,
+            awaiting_proof: None,
+            ..coverage.clone()
+        };
+        let lists = self.awaiting_proof.as_ref().zip(next.awaiting_proof.as_ref());
+        lists.is_some_and(|(before, next)| {
+            next.count <= before.count && next.count as usize > next.names.len()
+        }) && self.only_awaits_proofs()
+            && next.only_awaits_proofs()
+            && rest(self) == rest(next)
+    }
+
     /// The fields that are set, as labels and values for display.
     pub(crate) fn rows(&self) -> Vec<(&'static str, String)> {
         let list = |list: &Option<NameList>| list.as_ref().map(ToString::to_string);

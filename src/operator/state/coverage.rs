@@ -39,6 +39,9 @@ const PERMIT_TIME: Duration = Duration::from_secs(1);
 /// How long after start-up a recorded good result outranks uncovered targets. Their guards may not be in the
 /// index yet.
 const WARM_UP: Duration = Duration::from_secs(5);
+/// How often a long list of locks that await their proofs is refreshed. A status for every step would overload the API
+/// server while hundreds of boundaries with one writer role are proven.
+const PROGRESS_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Permissions whose targets are stored once, however many boundaries have the same writer role.
 type SharedPermissions = Arc<Permissions<Arc<Writable>>>;
@@ -77,6 +80,8 @@ struct CoverageRecord {
     recheck_at: Instant,
     permissions: Option<SharedPermissions>,
     coverage: Option<Coverage>,
+    /// When `coverage` was last replaced.
+    evaluated_at: Instant,
     /// The error of the latest read, if it failed.
     failure: Option<String>,
 }
@@ -93,7 +98,17 @@ impl CoverageRecord {
             recheck_at: Instant::now(),
             permissions: None,
             coverage: None,
+            evaluated_at: Instant::now(),
             failure: None,
+        }
+    }
+
+    /// Stores a new evaluation, unless it is too early to report mere progress.
+    fn set_coverage(&mut self, next: Option<Coverage>, now: Instant) {
+        let both = self.coverage.as_ref().zip(next.as_ref());
+        let is_progress = both.is_some_and(|(before, next)| before.only_progresses_to(next));
+        if !is_progress || now >= self.evaluated_at + PROGRESS_INTERVAL {
+            (self.coverage, self.evaluated_at) = (next, now);
         }
     }
 
@@ -144,11 +159,12 @@ impl CoverageChecks {
         // Checked first: a read that ends during this call is collected by the next one.
         let is_running = self.jobs.is_running(&key);
         let retry_after = if is_running { None } else { self.collect(&key, record, queue) };
-        record.coverage = record.permissions.as_ref().map(|permissions| {
+        let evaluated = record.permissions.as_ref().map(|permissions| {
             coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
                 self.guards.get(id)
             })
         });
+        record.set_coverage(evaluated, Instant::now());
         let warm_up = WARM_UP
             .checked_sub(record.created_at.elapsed())
             .filter(|_| recorded_result(boundary, true) == Some(false));
@@ -300,7 +316,32 @@ fn recorded_result(boundary: &WriteBoundary, has_failed: bool) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verdict::coverage::Target;
+    use crate::{api::NameList, verdict::coverage::Target};
+
+    #[test]
+    fn only_the_progress_of_a_long_wait_for_proofs_is_reported_late() {
+        let coverage = |(uncovered, awaiting)| {
+            let list = |count: usize| NameList::new((0..count).map(|number| format!("t{number}")));
+            Some(Coverage {
+                uncovered: list(uncovered),
+                awaiting_proof: list(awaiting),
+                ..Coverage::default()
+            })
+        };
+        for (next, after, is_reported) in [
+            ((50, 50), Duration::ZERO, false),
+            ((50, 50), PROGRESS_INTERVAL, true),
+            ((101, 101), Duration::ZERO, true),
+            ((51, 50), Duration::ZERO, true),
+            ((3, 3), Duration::ZERO, true),
+            ((0, 0), Duration::ZERO, true),
+        ] {
+            let (mut record, start) = (CoverageRecord::new(SpecVersion::default()), Instant::now());
+            record.set_coverage(coverage((100, 100)), start);
+            record.set_coverage(coverage(next), start + after);
+            assert_eq!(record.coverage == coverage(next), is_reported, "{next:?} after {after:?}");
+        }
+    }
 
     #[test]
     fn shared_permissions_take_one_pointer_per_target() {
