@@ -56,6 +56,11 @@ impl ProbeResults {
         }
     }
 
+    /// Frees the refusals, which take most of the memory and are needed only for a drill.
+    pub(crate) fn forget_refusals(&mut self) {
+        self.refusals = Vec::new();
+    }
+
     /// Records the duration of a canary activation, keeping the longest.
     pub fn activated(&mut self, took: Duration) {
         self.activation = self.activation.max(took);

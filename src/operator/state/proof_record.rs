@@ -441,7 +441,7 @@ impl ProofRecord {
     pub(super) fn record_examination(
         &mut self,
         boundary: &WriteBoundary,
-        timed: TimedExamination,
+        mut timed: TimedExamination,
         is_outdated: bool,
         now: Timestamp,
     ) -> ExaminationCounts {
@@ -511,6 +511,7 @@ impl ProofRecord {
         };
         self.refused = examined.refused.or(self.refused);
         self.restrict_proof(&timed);
+        Arc::make_mut(&mut timed.examination).answers.iter_mut().for_each(ProbeResults::forget_refusals);
         self.last = Some(timed);
         counts
     }
