@@ -81,8 +81,9 @@ async fn main() {
     let processes = ServerProcesses::of(&server);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let started = Instant::now();
-    statuses.until_enforced(count + HUNG).await;
+    let connections = processes.peak_connections(statuses.until_enforced(count + HUNG)).await;
     results.add("fleet_first_start_s", started.elapsed().as_secs_f64(), "s", Goal::None);
+    results.add("fleet_first_start_connections", connections as f64, "connections", Goal::None);
     at_rest(&fleet, &processes, &operator, &statuses, seconds, &mut results).await;
 
     let locks: Vec<_> = fleet.locks.iter().step_by((count / SIMULTANEOUS).max(1)).collect();
@@ -131,9 +132,9 @@ async fn at_rest(
     let (started, server_cpu, operator_cpu) = (Instant::now(), server.cpu(), operator.cpu());
     let withdrawn = statuses.withdrawn();
     let half = Duration::from_secs(seconds as u64 / 2);
-    let connections = server.peak_connections(half).await;
+    let connections = server.peak_connections(tokio::time::sleep(half)).await;
     let size = fleet.size().await;
-    let connections = connections.max(server.peak_connections(half).await);
+    let connections = connections.max(server.peak_connections(tokio::time::sleep(half)).await);
     let percent = |cpu: f64| 100.0 * cpu / started.elapsed().as_secs_f64();
     results.add("fleet_database_cpu_percent", percent(server.cpu() - server_cpu), "%", AtMost(5.0));
     results.add("fleet_operator_cpu_percent", percent(operator.cpu() - operator_cpu), "%", Goal::None);

@@ -1,11 +1,6 @@
 //! Observes the processes of a PostgreSQL server through `/proc`, which costs the server nothing.
 
-use std::{
-    collections::HashMap,
-    fs,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, fs, process::Command, time::Duration};
 
 use crate::{memory::status_field_mib, support::Server};
 
@@ -35,18 +30,15 @@ impl ServerProcesses {
         self.pids().iter().filter_map(ticks).sum::<f64>() / 100.0
     }
 
-    /// The most connections that one role of the operator has during `duration`, sampled every 20 ms.
-    pub async fn peak_connections(&self, duration: Duration) -> usize {
-        let (started, mut peak) = (Instant::now(), 0);
-        while started.elapsed() < duration {
+    /// The most connections that one role of the operator has until `work` ends, sampled every 20 ms.
+    pub async fn peak_connections(&self, work: impl Future<Output = ()>) -> usize {
+        let (mut work, mut peak) = (std::pin::pin!(work), 0);
+        while tokio::time::timeout(Duration::from_millis(20), &mut work).await.is_err() {
             let mut by_role = HashMap::<String, usize>::new();
-            for pid in self.pids() {
-                if let Some(role) = operator_role(&pid) {
-                    *by_role.entry(role).or_default() += 1;
-                }
+            for role in self.pids().iter().filter_map(|pid| operator_role(pid)) {
+                *by_role.entry(role).or_default() += 1;
             }
             peak = by_role.into_values().fold(peak, usize::max);
-            tokio::time::sleep(Duration::from_millis(20)).await;
         }
         peak
     }
