@@ -115,7 +115,7 @@ class Observer:
         """What is accepted above a number that was read after a grant was active was accepted later; what is there before it is active came too early."""
         kube = Kube(self._kubeconfig)
         while True:
-            time.sleep(0.01 + self._servers.idle)
+            time.sleep(0.01 + 3 * self._servers.idle)
             for lock, status in list(self.locks.items()):
                 # The ordered lock's status may show a take that a failover will lose. Its workers record the marks.
                 grant = (status.get("grant") or {}) if lock != ORDERED_LOCK else {}

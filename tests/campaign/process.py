@@ -21,11 +21,14 @@ class Timeout(Exception):
 
 def until(what: str, is_so: Callable[[], object], limit: float = 60) -> float:
     """Waits for a condition, and says for how long."""
-    began = time.monotonic()
+    began = checked_at = time.monotonic()
     while not is_so():
-        if time.monotonic() - began > limit:
+        now = time.monotonic()
+        if now - began > limit:
             raise Timeout(f"waited {limit} s for {what}")
-        time.sleep(0.02)
+        # A check that opens connections would otherwise take a core from the processes that it waits for.
+        time.sleep(min(max(0.02, 3 * (now - checked_at)), 0.5))
+        checked_at = time.monotonic()
     return time.monotonic() - began
 
 

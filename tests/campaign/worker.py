@@ -25,6 +25,8 @@ from campaign.schedule import OPERATES
 from campaign.writers import Failed, Owner, Servers, Stale, Writer, connect
 
 LEASE = 2.0
+BUSY_LEASE = 4.0
+"""The duration with many locks. A busy machine must not take Leases away while no fault is injected."""
 RENEW = 0.5
 LOOK = 0.1
 LINGER = 3.0
@@ -57,6 +59,7 @@ class Worker:
         self.is_eager: bool = told["servers"]["defect"] == "eager-worker"
         self.knows: bool = told["knows"]
         self.servers = Servers(**told["servers"])
+        self.lease_seconds = BUSY_LEASE if self.servers.idle else LEASE
         self.dice = random.Random(self.name)
         self.steals = threading.Event()
         self.lasts_until = 0.0
@@ -98,8 +101,8 @@ class Worker:
             self.steals.clear()
             return
         self.term, self.epoch = None, 0
-        if self.steals.is_set() or not spec.get("holderIdentity") or now - self.seen[1] > LEASE:
-            spec |= {"holderIdentity": self.name, "acquireTime": wall, "renewTime": wall, "leaseDurationSeconds": int(LEASE)}
+        if self.steals.is_set() or not spec.get("holderIdentity") or now - self.seen[1] > self.lease_seconds:
+            spec |= {"holderIdentity": self.name, "acquireTime": wall, "renewTime": wall, "leaseDurationSeconds": int(self.lease_seconds)}
             spec["leaseTransitions"] = spec.get("leaseTransitions", 0) + 1
             self.acquire(lease)
             self.steals.clear()
@@ -148,7 +151,7 @@ class Worker:
                     first = number
                 last, last_sent = number, sent
                 since = 0.0
-                time.sleep(self.servers.idle / 10)
+                time.sleep(self.servers.idle / 4)
             except Stale:
                 since = since or time.monotonic()
                 refused += 1

@@ -300,8 +300,8 @@ class World:
         told["servers"] = asdict(servers)
         # With a defect the operator may know that the lock is not enforced, and that is no reason to look away.
         told["knows"] = self.defect in PROGRAM
-        # The servers come first: they decide what is measured. A signal that it does not know yet must not end it.
-        command = ["nice", "env", "--ignore-signal=USR1,USR2", sys.executable, "-m", f"campaign.{module}", json.dumps(told)]
+        # A worker that never pauses yields to the servers. A signal that it does not know yet must not end it.
+        command = ["nice", f"-n{0 if servers.idle else 10}", "env", "--ignore-signal=USR1,USR2", sys.executable, "-m", f"campaign.{module}", json.dumps(told)]
         return Process(name, command, self.logs / "workers.log", env={"PYTHONPATH": str(ROOT / "tests")})
 
     def start_workers(self) -> None:
@@ -413,8 +413,10 @@ class World:
             self.replace_workers()
             for (lock, boundary), before in list(waits.items()):
                 grant = self.observer.locks[lock].get("grant") or {}
+                if grant.get("state") != "Active":
+                    continue
                 last = self.last(boundary)
-                if last[0] > before and grant.get("state") == "Active" and last[1:] == (grant["epoch"], grant["holder"]):
+                if last[0] > before and last[1:] == (grant["epoch"], grant["holder"]):
                     del waits[lock, boundary]
                     self.history.add("served", lock=lock, boundary=boundary)
             return not waits
