@@ -24,12 +24,14 @@ pub(crate) async fn read(
 ) -> Result<Permissions, BackendError> {
     drop(tokio::time::timeout_at(requested + BATCH_TIME, database.examinations.pass()).await);
     let _turn = database.permission_reads.enter(async {}).await;
-    let read = async {
+    let read = || async {
         let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
         let permissions = query(&session, namespace, store_id, roles).await?;
         database.pool.release(session);
         Ok(permissions)
     };
+    // Boxed once it runs, so that the callers that only wait stay small.
+    let read = async { Box::pin(read()).await };
     database.permissions.get((store_id.to_owned(), roles.to_vec()), requested, read).await
 }
 

@@ -74,19 +74,21 @@ impl Pool {
         access: &Connector,
         since: Instant,
     ) -> Result<Arc<Primary>, ExamineError> {
-        let connect = async {
-            let config = access.connection_config().await?;
-            let started = Instant::now();
-            let session = config.with_generic_plans().connect_to_examine().await?;
-            let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
-            let identity = Arc::clone(&session.identity);
-            self.idle.lock().close_other_than(&identity);
-            if self.idle.lock().sessions.is_empty() {
-                self.release(session);
-            }
-            Ok(Arc::new(Primary { config, identity, ping_timeout }))
-        };
-        self.primary.get((), since, connect).await
+        // Boxed once it runs, so that the callers that only wait stay small.
+        self.primary.get((), since, async { Box::pin(self.find_primary(access)).await }).await
+    }
+
+    async fn find_primary(&self, access: &Connector) -> Result<Arc<Primary>, ExamineError> {
+        let config = access.connection_config().await?;
+        let started = Instant::now();
+        let session = config.with_generic_plans().connect_to_examine().await?;
+        let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
+        let identity = Arc::clone(&session.identity);
+        self.idle.lock().close_other_than(&identity);
+        if self.idle.lock().sessions.is_empty() {
+            self.release(session);
+        }
+        Ok(Arc::new(Primary { config, identity, ping_timeout }))
     }
 
     /// Returns a session on that server. It closes when dropped, unless it is [released](Self::release).
