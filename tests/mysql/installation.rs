@@ -5,7 +5,10 @@ use std::cell::Cell;
 use fencedlock::boundary::{Backend, ExamineRequest};
 use serde_json::json;
 
-use crate::{common::eventually, support::*};
+use crate::{
+    common::{eventually, proxy::Proxy},
+    support::*,
+};
 
 #[tokio::test]
 async fn observe_admits_and_records_every_writer() {
@@ -298,4 +301,25 @@ async fn no_proof_precedes_a_write_that_was_prepared_in_mode_observe() {
     assert!(!backend.report(&ExamineRequest::default()).await.is_ok_and(|report| is_proven(&report)));
     server.sql("xa commit 'late'");
     prove(&backend).await;
+}
+
+#[tokio::test]
+async fn a_connection_that_died_during_an_installation_does_not_keep_the_guard_locked() {
+    let server = Server::new();
+    let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
+    let url = server.url("fencedlock").replace(&server.port.to_string(), &proxy.address.port().to_string());
+    let dying = backend_at(url, None, &boundary("Enforce", json!({})));
+    let mut open = server.session("worker").await;
+    open.text(&format!("start transaction; {INSERT}")).await;
+    let waiting = "select count(*) from information_schema.processlist where state like '%metadata lock'";
+    tokio::select! {
+        outcome = activate(&dying, 1) => panic!("{outcome:?}"),
+        _ = eventually("the installation to wait", async || server.sql(waiting).trim() == "1") => proxy.drop_silently(),
+    }
+    open.text("rollback").await;
+    let backend = server.enforcing();
+    let error = backend.activate(&owner(2)).await.unwrap_err();
+    assert!(error.to_string().contains("another operator replica"), "{error}");
+    eventually("the takeover", async || backend.activate(&owner(2)).await.is_ok()).await;
+    assert_ne!(server.worker(1).await.code(INSERT).await, OK);
 }

@@ -16,10 +16,10 @@ use crate::boundary::error::BackendError;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Triggers keep the mode that they were created in. It is not strict, so a malformed claim is merely wrong.
 pub(super) const SQL_MODE: &str = "set session sql_mode = 'NO_ENGINE_SUBSTITUTION'";
-/// Writers queue behind a statement that waits for a lock, so none waits longer than a second. A session of a
-/// frozen operator ends after a minute, and releases its locks.
+/// Writers queue behind a statement that waits for a lock, so none waits longer than a second. A session whose
+/// operator or connection is dead ends after 20 s. Until then, its locks can block a takeover.
 const SETTINGS: &str = "set session autocommit = 1, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, \
-    wait_timeout = 60, sql_safe_updates = 0, sql_select_limit = 18446744073709551615, @fencedlock_probe = 1; \
+    wait_timeout = 20, sql_safe_updates = 0, sql_select_limit = 18446744073709551615, @fencedlock_probe = 1; \
     set session transaction isolation level read committed";
 
 /// The two servers differ in their catalogues of accounts and locks.
