@@ -99,11 +99,11 @@ ends() {
   wait "$worker" || fail "the worker lost the lock: $(cat "$work"/worker-?.log)"
   passed=$((passed + 1))
 }
-# A write that the first owner sent before it ended arrives now.
+# A write that the first owner sent before it ended arrives now: is_refused OWNER EPOCH
 is_refused() {
   if inside "$work/write" 1.2.worker-a > "$work/refused" 2>&1; then fail "the former owner's write was accepted"; fi
-  grep -q 'epoch 2 of write boundary web belongs to worker-b' "$work/refused" || fail "unexpected refusal: $(cat "$work/refused")"
-  is "who wrote last" 2.1.worker-b "$(kubectl get configmap -n shop web -o 'jsonpath={.data.writer}')"
+  grep -q "epoch $2 of write boundary web belongs to $1" "$work/refused" || fail "unexpected refusal: $(cat "$work/refused")"
+  is "who wrote last" "$2.1.$1" "$(kubectl get configmap -n shop web -o 'jsonpath={.data.writer}')"
 }
 stored() {
   kubectl get fencedlock,writeboundary -n shop -o 'jsonpath={range .items[*]}{.kind} {.metadata.uid} {.spec} {.status.epoch} {.status.grant}{"\n"}{end}'
@@ -121,7 +121,7 @@ reaches shop fencedlock/web '{.status.owner.grant}' Active
 is "what is stored" "$before" "$(stored)"
 ends
 owns "$work/program/fencedlock" worker-b 2
-is_refused
+is_refused worker-b 2
 ends
 
 step "A fresh install in another cluster"
@@ -133,7 +133,7 @@ declare_lock > /dev/null
 owns "$work/program/fencedlock" worker-a 1
 ends
 owns "$work/program/fencedlock" worker-b 2
-is_refused
+is_refused worker-b 2
 kubectl fencedlock audit --cluster -n shop > "$work/audit" || fail "the audit has findings: $(cat "$work/audit")"
 grep -E '^shop +web +CorrectnessCritical +Enforced ' "$work/audit" || fail "the audit does not report Enforced: $(cat "$work/audit")"
 ends
@@ -151,6 +151,23 @@ rm -rf "${CARGO_HOME:-$HOME/.cargo}"/git/{db,checkouts}/"${copy##*/}"-*
 mv "$copy" "$work/again"
 said=$(cd / && "$work/installed/bin/fencedlock" audit "$work/lock.yaml")
 is "the output of the installed binary" "$("$work/program/fencedlock" audit "$work/lock.yaml")" "$said"
+
+step "The installed binary replaces the chart's operator, with the same permissions"
+kubectl scale deployment fencedlock --namespace fencedlock --replicas=0 > /dev/null
+kubectl wait pod --namespace fencedlock --selector app.kubernetes.io/name=fencedlock --for=delete --timeout=180s > /dev/null ||
+  fail "the chart's operator did not stop"
+cp "$node/cp/kubeconfig" "$work/operator"
+# The proof of a Kubernetes boundary needs a token that is bound to a pod.
+kubectl run placeholder --namespace fencedlock --image=localhost/pause:1 --overrides='{"spec": {"serviceAccountName": "fencedlock"}}' > /dev/null
+token=$(kubectl create token fencedlock --namespace fencedlock --bound-object-kind Pod --bound-object-name placeholder)
+kubectl config --kubeconfig "$work/operator" set-credentials admin --token="$token" > /dev/null
+inside env --chdir=/ KUBECONFIG="$work/operator" "$work/installed/bin/fencedlock" operator >&2 &
+# It ends with the node.
+disown
+owns "$work/installed/bin/fencedlock" worker-c 3
+is_refused worker-c 3
+ends
+hack/node/down.sh "$node"
 
 step "The same release again, in another folder"
 ln -s "$PWD/.cache" "$work/again/.cache"
