@@ -71,11 +71,11 @@ pub(crate) struct Database {
     pub(super) poller: Poller,
     grants: Lane,
     blocked_grants: Lane,
-    installations: Lane,
+    activation_installs: Lane,
     pub(super) examinations: Lane,
     urgent_examinations: Lane,
     /// The installations by examinations, which would otherwise time out while they wait for each other on the server.
-    pub(super) repairs: Lane,
+    pub(super) examination_installs: Lane,
     pub(super) permission_reads: Lane,
     /// When a fence read or an activation was last requested.
     last_grant: Mutex<Option<Instant>>,
@@ -101,10 +101,10 @@ impl Database {
             poller: Poller::default(),
             grants: Lane::new(4, Duration::from_millis(150), 12),
             blocked_grants: Lane::new(12, Duration::ZERO, 12),
-            installations: one_at_a_time(),
+            activation_installs: one_at_a_time(),
             examinations: examinations(),
             urgent_examinations: examinations(),
-            repairs: one_at_a_time(),
+            examination_installs: one_at_a_time(),
             permission_reads: one_at_a_time(),
             last_grant: Mutex::default(),
             fence_reads: Mutex::default(),
@@ -152,7 +152,8 @@ impl Database {
     /// time, so the others wait here, where they need no connection and delay no takeover.
     pub(super) async fn for_installation(&self) -> Result<(Session, Turn), BackendError> {
         let requested = Instant::now();
-        let turn = tokio::time::timeout(MAX_INSTALLATION_WAIT, self.installations.enter(async {})).await;
+        let turn =
+            tokio::time::timeout(MAX_INSTALLATION_WAIT, self.activation_installs.enter(async {})).await;
         let turn = turn.map_err(|_| {
             BackendError::Refused(
                 "the guards of other boundaries in this database are installed first".to_owned(),

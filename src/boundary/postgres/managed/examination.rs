@@ -294,7 +294,7 @@ impl Postgres {
     }
 
     async fn install(&self, session: &mut Session, template: &GuardTemplate) -> Result<(), BackendError> {
-        let _turn = self.database.repairs.enter(async {}).await;
+        let _turn = self.database.examination_installs.enter(async {}).await;
         let record = guard::read_record(session.reader(), &self.names).await?;
         let lost = self.lost_generation(record.as_ref()).await?;
         if record.is_some_and(|record| record.keys.is_some() != template.has_keys()) {
