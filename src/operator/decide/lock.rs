@@ -73,7 +73,7 @@ pub enum RequiredRead {
     /// A read of the fences: an epoch would be minted, or an activation found a higher fence.
     Fences,
     /// An uncached list of the boundaries: the status may omit one that a grant must wait for
-    /// (docs/design.md, Enrolment).
+    /// (docs/design.md, Enrolment), or a stale copy may fake or hide a rollback.
     FreshBoundaries,
 }
 
@@ -130,7 +130,8 @@ impl EpochPlan {
 fn plan_epochs(observed: &LockSnapshot, before: &FencedLockStatus, now: &Time) -> EpochPlan {
     let uid = observed.lock.uid().unwrap_or_default();
     let retired = retired_fences(observed, before);
-    let fences: Vec<_> = observed.fences.iter().chain(&retired).cloned().collect();
+    let settled = observed.fences.iter().filter(|fence| !is_unfinished_activation(observed, before, fence));
+    let fences: Vec<_> = settled.chain(&retired).cloned().collect();
     let unreadable = unreadable_fence(observed);
     let unreadable_cause = unreadable.as_ref().map(|(name, unread)| (*name, unread.cause()));
     let input = grant_input(observed, before, &uid, &fences, unreadable_cause);
@@ -158,6 +159,18 @@ fn plan_epochs(observed: &LockSnapshot, before: &FencedLockStatus, now: &Time) -
         external,
         reserve,
     }
+}
+
+/// Whether a fence has the current epoch but no holder yet, as during a PostgreSQL activation and after an
+/// interrupted one. That is evidence of a rollback only if the boundary has refused the activation.
+fn is_unfinished_activation(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    fence: &TrustedFence,
+) -> bool {
+    before.epoch.is_some_and(|epoch| epoch.get() == fence.epoch)
+        && fence.holder.is_empty()
+        && !matches!(observed.activations.get(&fence.boundary), Some(ActivationState::Superseded(_)))
 }
 
 /// The pod of a grant that became active without one. Some identities resolve only among the pods of a
@@ -470,11 +483,28 @@ fn required_read(
         Some(RequiredRead::FreshLock)
     } else if (changes.mints || observed.is_superseded()) && !observed.fences_read {
         Some(RequiredRead::Fences)
-    } else if !observed.boundaries_fresh && !lists_all_boundaries(observed, before, next) {
+    } else if !observed.boundaries_fresh
+        && (!lists_all_boundaries(observed, before, next)
+            || changes_external_rollback(observed, before, next))
+    {
         Some(RequiredRead::FreshBoundaries)
     } else {
         None
     }
+}
+
+/// Whether the new status begins or ceases to report a rollback that follows from the boundaries' statuses. A cached
+/// boundary may be older than the one from which another replica wrote the old status.
+fn changes_external_rollback(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    next: &FencedLockStatus,
+) -> bool {
+    let reports = |status: &FencedLockStatus| {
+        find(&status.conditions, on_lock::EPOCH_MONOTONIC)
+            .is_some_and(|c| c.reason == reason::STATE_ROLLED_BACK)
+    };
+    observed.lock.spec.coordinator.external.is_some() && reports(next) != reports(before)
 }
 
 /// Whether the old and the new status are known to list every boundary that may report a proven contract.

@@ -110,6 +110,23 @@ fn unreadable_lease_is_not_treated_as_vacant() {
     assert_eq!(seen(LeaseRead::Missing), reason::NOBODY);
 }
 
+#[test]
+fn fence_without_its_holder_is_a_rollback_only_if_it_refused_the_activation() {
+    let first = observed("CorrectnessCritical", guard("Enforce"));
+    let pending = recorded(first.clone(), &decide(&first));
+    let refused = ActivationState::Superseded(Epoch::FIRST);
+    for (lease, fence_holder, activation, is_rolled_back) in [
+        (lease("y", 1), "", ActivationState::Waiting, false),
+        (lease("y", 1), "z", ActivationState::Waiting, true),
+        (lease("x", 0), "", refused, true),
+    ] {
+        let fences = vec![TrustedFence { boundary: "db".into(), epoch: 1, holder: fence_holder.into() }];
+        let activations = BTreeMap::from([("db".to_owned(), activation)]);
+        let next = decide(&LockSnapshot { lease, fences, activations, ..pending.clone() });
+        assert_eq!((state(&next), next.grant.rolled_back), (Some((2, GrantState::Pending)), is_rolled_back));
+    }
+}
+
 /// Invariant 3: each grant needs its own activation.
 #[test]
 fn new_grant_does_not_inherit_the_previous_activation() {

@@ -96,6 +96,24 @@ fn restored_database_is_reported_until_the_floor_is_raised() {
 }
 
 #[test]
+fn rollback_is_neither_reported_nor_cleared_from_the_cache() {
+    for (external, applied_floor) in
+        [(keyed(), Some(0)), (json!({"system": "etcd", "token": "Ordered"}), None)]
+    {
+        let next =
+            |highest, before| decide_for(&external, 0, &[database("x", highest, applied_floor)], before, 0);
+        let recorded = next(900, None);
+        assert_eq!(next(950, Some(&recorded)).needs, None);
+        let fell = next(400, Some(&recorded));
+        assert_eq!(fell.needs, Some(RequiredRead::FreshBoundaries), "{external}");
+        assert_eq!(next(400, Some(&fell)).needs, None);
+        // With keys, the report stays until the floor is raised.
+        let cleared = applied_floor.is_none().then_some(RequiredRead::FreshBoundaries);
+        assert_eq!(next(900, Some(&fell)).needs, cleared, "{external}");
+    }
+}
+
+#[test]
 fn proof_of_the_other_kind_of_guard_does_not_count() {
     let ordered = json!({"system": "etcd", "token": "Ordered"});
     for (external, applied_floor, counts) in [
