@@ -148,6 +148,8 @@ class KeyedWorker:
         self._stall()
 
         database.execute("begin isolation level repeatable read" if self._dice.random() < 0.5 else "begin")
+        # Before the snapshot: a table that is rewritten after it would appear empty.
+        database.execute("lock table report_lines in access share mode")
         total = 1 + int(value(database, read, report) if early is None else early)
         self._stall()
         insert_line(database, claim, report, total)
