@@ -82,7 +82,7 @@ def run(arguments: argparse.Namespace) -> int:
                 if arguments.defect:
                     world.write_down()
                     # That the product finds it by itself, and says so in haste, is no proof of the checker.
-                    if any(finding.rule not in ("violated", "restless") for finding in check(read(logs / "history.jsonl"))):
+                    if any(finding.rule not in ("violated", "false-alarm", "restless") for finding in check(read(logs / "history.jsonl"))):
                         print(f"{arguments.defect}: found within {step.number} steps")
                         break
             if step.number % COPY == 0:

@@ -60,7 +60,7 @@ class Finding:
 def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
     rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, premature, unknown, epochs, repeated_takes, kept_out)
-    rules += (lost, lost_updates, operations, keys, lost_takes, shared_table, restless, grown)
+    rules += (lost, lost_updates, operations, keys, lost_takes, shared_table, false_alarms, restless, grown)
     return [finding for rule in rules for finding in rule(events)]
 
 
@@ -385,6 +385,23 @@ def shared_table(events: list[Event]) -> list[Finding]:
     if _key_logs(events) and len(_of(events, "step")) >= ENOUGH and not _of(events, "key-refused"):
         found.append(Finding("untried", KEYED_LOCK, "no former owner of a key was refused"))
     return found
+
+
+def false_alarms(events: list[Event]) -> list[Finding]:
+    """A lock reported a restore that did not happen. Where owners take the fence, a failover can lose a take that an operator has read."""
+    alarms: dict[tuple[str, int], Event] = {}
+    fell: set[tuple[str, int]] = set()
+    period, is_restoring = 0, False
+    # An operator of an earlier release may raise such an alarm.
+    start = max((at for at, event in enumerate(events) if event["what"] == "upgraded"), default=0)
+    for event in events[start:]:
+        if event["what"] in ("restored", "recovered"):
+            period, is_restoring = period + 1, event["what"] == "restored"
+        elif event["what"] == "fence-fell" and event["lock"] in (KEYED_LOCK, ORDERED_LOCK):
+            fell.add((event["lock"], period))
+        elif event["what"] == "status" and event.get("reason") == "StateRolledBack" and not is_restoring:
+            alarms.setdefault((event["lock"], period), event)
+    return [Finding("false-alarm", key[0], "the lock reported StateRolledBack, and nothing was restored", [event]) for key, event in alarms.items() if key not in fell]
 
 
 def restless(events: list[Event]) -> list[Finding]:

@@ -37,6 +37,7 @@ class Observer:
         self._marked: dict[str, tuple[int, bool]] = {}
         self._versions: list[tuple[str, float]] = []
         self._latest: dict[str, Object] = {}
+        self._fences: dict[str, int] = {}
         self._open: set[str] = set()
         """Locks that lacked their last boundary, and were not enforced since: what is not declared is not fenced."""
         self._leases: dict[str, tuple[str | None, str | None]] = {}
@@ -85,6 +86,10 @@ class Observer:
 
     def _boundary(self, name: str, status: Object) -> None:
         self._record_version(name, status)
+        epoch = status.get("fence", {}).get("epoch", 0)
+        if epoch < self._fences.get(name, 0):
+            self._history.add("fence-fell", lock=name.partition("-")[2], boundary=name)
+        self._fences[name] = epoch
         told = {key: status.get(key) for key in ("verdict", "reason", "provenAt")}
         if self.writes.get(name) != told:
             self._history.add("boundary", boundary=name, **told)

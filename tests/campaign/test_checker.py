@@ -43,6 +43,16 @@ class Rules(unittest.TestCase):
     def test_a_change_of_owner_is_no_fault(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 5, 1, "x"], [6, 9, 2, "y"])), [])
 
+    def test_a_reported_rollback_needs_a_restore_or_a_lost_take(self) -> None:
+        alarm = status(2, "y", verdict="Unproven", transitions=1) | {"reason": "StateRolledBack"}
+        restored, recovered = {"what": "restored", "server": "restore-etcd"}, {"what": "recovered"}
+        self.assertEqual(self.found(*TWO, alarm, of("fence-fell")), ["false-alarm"])
+        self.assertEqual(self.found(*TWO, restored, alarm, recovered), [])
+        self.assertEqual(self.found(*TWO, alarm, {"what": "upgraded"}), [])
+        keyed_alarm, fell = alarm | {"lock": "e", "grant": None}, of("fence-fell", lock="e")
+        self.assertEqual(self.found(keyed_alarm, fell), [])
+        self.assertEqual(self.found(fell, restored, recovered, keyed_alarm), ["false-alarm"])
+
     def test_a_write_of_a_former_owner_is_found_before_its_successor_wrote(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 6, 1, "x"])), ["false-green"])
         unproven = [event | {"verdict": "Unproven"} if event["what"] == "status" else event for event in TWO]

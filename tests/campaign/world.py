@@ -268,6 +268,7 @@ class World:
     def end_upgrade(self) -> None:
         """Replaces the older operator, too."""
         self.start_operator(0)
+        self.history.add("upgraded")
 
     def start_operator(self, one: int) -> None:
         """Starts an operator, in place of the one that may be running."""
