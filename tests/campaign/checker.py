@@ -18,6 +18,7 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -30,6 +31,9 @@ PATIENCE = 60.0
 
 WRITE_DEADLINE = 34.0
 """For how many seconds the API server may still store a write that it has admitted."""
+
+REPORT_DELAY = 10.0
+"""For how many seconds after a repair an operator may still report what it found before."""
 
 RESTLESS = 60
 """More versions of one status in ten seconds come from operators that contradict each other."""
@@ -118,8 +122,16 @@ def untried(events: list[Event]) -> list[Finding]:
 
 
 def accused(events: list[Event]) -> list[Finding]:
-    """A probe of the operator got in. Either the guard is broken, or it is accused wrongly."""
-    first = {event["boundary"]: event for event in reversed(_of(events, "boundary")) if event["reason"] == "ProbeFailed"}
+    """A probe of the operator got in. Either the guard is broken, or it is accused wrongly. A table that was just replaced does accept probes."""
+    first: dict[str, Event] = {}
+    expected_until: dict[str, float] = {}
+    for event in events:
+        if event["what"] == "step" and event.get("extra") == "swap-table":
+            expected_until[f"pg-{event['lock']}"] = math.inf
+        elif event["what"] == "unguarded":
+            expected_until[event["boundary"]] = event["at"] + REPORT_DELAY
+        elif event["what"] == "boundary" and event["reason"] == "ProbeFailed" and event["at"] > expected_until.get(event["boundary"], -math.inf):
+            first.setdefault(event["boundary"], event)
     return [Finding("violated", name.partition("-")[2], f"the operator says that a probe of its own got into {name}", [event]) for name, event in first.items()]
 
 

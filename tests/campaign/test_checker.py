@@ -43,6 +43,13 @@ class Rules(unittest.TestCase):
     def test_a_change_of_owner_is_no_fault(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 5, 1, "x"], [6, 9, 2, "y"])), [])
 
+    def test_a_probe_may_get_into_a_replaced_table_until_it_is_guarded(self) -> None:
+        swap, guarded = of("step", fault="steal", extra="swap-table"), of("unguarded", first=1, last=0)
+        violated = of("boundary", verdict="Violated", reason="ProbeFailed")
+        self.assertEqual(self.found(swap, violated, guarded), [])
+        self.assertEqual(self.found(swap, guarded, violated | {"at": 11.0}), ["violated"])
+        self.assertEqual(self.found(swap | {"lock": "b"}, violated), ["violated"])
+
     def test_a_reported_rollback_needs_a_restore_or_a_lost_take(self) -> None:
         alarm = status(2, "y", verdict="Unproven", transitions=1) | {"reason": "StateRolledBack"}
         restored, recovered = {"what": "restored", "server": "restore-etcd"}, {"what": "recovered"}
