@@ -391,15 +391,19 @@ class World:
             self.history.add("recovered")
         self.start_workers()
 
-    def recover(self, locks: list[str]) -> None:
+    def recover(self, locks: list[str], is_repeat: bool = False) -> None:
         """Runs `fencedlock recover` for each lock."""
         env = os.environ | {"KUBECONFIG": str(self.plane.folder / "kubeconfig")}
         command = [str(self.present.program), "recover", "-n", NAMESPACE, "--yes"]
         running = {lock: subprocess.Popen([*command, lock], env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) for lock in locks}
         told = {lock: process.communicate()[0] for lock, process in running.items()}
         for lock, process in running.items():
+            # The replica that did not finish the drain withholds its proof a little longer. The command then asks to be run again.
+            if process.returncode == 1 and lock == CONTROLLER_LOCK and "ProofPending" in told[lock] and not is_repeat:
+                self.history.add("recover-repeated", lock=lock)
+                self.recover([lock], is_repeat=True)
             # With a defect the product may know that it cannot prove its guard.
-            if process.returncode and self.defect not in PROGRAM:
+            elif process.returncode and self.defect not in PROGRAM:
                 raise Timeout(f"`fencedlock recover {lock}` ended with {process.returncode}: {told[lock]}")
 
     # --- Its calm, and its end
