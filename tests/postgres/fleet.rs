@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock::{
     api::GuardMode,
-    boundary::{Activation, Backend, postgres::Postgres},
+    boundary::{Activation, Backend, ExamineRequest, postgres::Postgres},
 };
 use futures::future::join_all;
 
@@ -20,6 +20,7 @@ use crate::{
 };
 
 const WRITE: &str = "update t set v = v";
+const ADVISORY_LOCKS: &str = "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database())";
 
 /// Boundaries `bN` of locks `lN` on tables `tN`, which reach the database as those of one operator do.
 async fn fleet(db: &Db, count: usize) -> Vec<Postgres> {
@@ -158,16 +159,44 @@ async fn takeovers_on_a_slow_server_do_not_use_up_its_connections() {
     assert!(outcomes.iter().all(|outcome| *outcome == Activation::Activated), "{outcomes:?}");
 }
 
+fn url_at(db: &Db, port: u16, role: &str) -> String {
+    db.url(role).replace(&db.port.to_string(), &port.to_string())
+}
+
+/// Starts a standby, promotes it and returns its port.
+async fn promoted_standby(server: &Server, db: &Db) -> u16 {
+    let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
+    let port = ready.strip_prefix("ready ").unwrap().parse().unwrap();
+    assert_eq!(text(&connect(&url_at(db, port, "postgres")).await, "select pg_promote()").await, "t");
+    port
+}
+
+#[tokio::test]
+async fn a_promotion_during_a_proof_fails_no_probe() {
+    let server = Server::start("split-proof", &["wal_level=replica", "max_wal_senders=4"]);
+    let (db, proxy, boundary) = behind_proxy(Db::on(&server).await).await;
+    let port = promoted_standby(&server, &db).await;
+    let blocker = db.session("postgres").await;
+    blocker.batch_execute("begin; lock table t").await.unwrap();
+    let request = ExamineRequest::default();
+    let (split, ()) = tokio::join!(boundary.examine(&request), async {
+        until(&db.admin, ADVISORY_LOCKS, "1").await;
+        proxy.redirect(local(port));
+        blocker.batch_execute("rollback").await.unwrap();
+    });
+    let error = split.unwrap_err().to_string();
+    assert!(error.contains("reached another server"), "{error}");
+    assert!(is_proven(&examine(&boundary).await));
+}
+
 /// The address moves to a promoted standby, while connections to the former primary stay open and can write.
 #[tokio::test]
 async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_primary_is_writable() {
     let server = Server::start("split", &["wal_level=replica", "max_wal_senders=4"]);
     let (db, proxy, boundary) = behind_proxy(Db::on(&server).await).await;
     let before = examine(&boundary).await;
-    let ready = server.command(&format!("standby {}", server.dir.join("standby").display()));
-    let port: u16 = ready.strip_prefix("ready ").unwrap().parse().unwrap();
-    let on = |port: u16, role: &str| db.url(role).replace(&db.port.to_string(), &port.to_string());
-    assert_eq!(text(&connect(&on(port, "postgres")).await, "select pg_promote()").await, "t");
+    let port = promoted_standby(&server, &db).await;
+    let on = |port, role| url_at(&db, port, role);
     let former_owner = connect(&on(port, &db.writer)).await;
     former_owner.batch_execute(&format!("set fencedlock.claim = '{}'", claim(1, "a"))).await.unwrap();
     let mut follower = Follower::settled(&db, &boundary).await;
@@ -206,13 +235,12 @@ async fn a_connection_that_died_during_an_examination_does_not_keep_the_canary_l
     let (db, proxy, boundary) = behind_proxy(Db::new().await).await;
     let blocker = db.session("postgres").await;
     blocker.batch_execute("begin; lock table t").await.unwrap();
-    let locks = "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database())";
     tokio::select! {
         examination = examine(&boundary) => panic!("{examination:?}"),
-        () = until(&db.admin, locks, "1") => proxy.drop_silently(),
+        () = until(&db.admin, ADVISORY_LOCKS, "1") => proxy.drop_silently(),
     }
     blocker.batch_execute("rollback").await.unwrap();
-    until(&db.admin, locks, "0").await;
+    until(&db.admin, ADVISORY_LOCKS, "0").await;
     assert!(is_proven(&examine(&boundary).await));
 }
 

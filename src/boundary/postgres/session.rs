@@ -261,6 +261,23 @@ impl ConnectionConfig {
         self.connect_to_examine().await.map_err(ExamineError::into_inner)
     }
 
+    /// Opens the two writing sessions of a canary. They must reach the server of the session that moves its fence,
+    /// or its probes would fail although the guard works.
+    pub(super) async fn connect_writers(
+        &self,
+        control: &Session,
+    ) -> Result<(Session, Session), BackendError> {
+        let (first, second) = futures::try_join!(self.connect(), self.connect())?;
+        if [&first, &second].iter().any(|writer| writer.server_start != control.server_start) {
+            return Err(refused(format!(
+                "{}: a new connection reached another server during the proof, as after a failover. If this \
+                 persists, use a URL that leads to one primary only",
+                self.field
+            )));
+        }
+        Ok((first, second))
+    }
+
     /// Connects like [`ConnectionConfig::connect`]. A rejected login, a missing database and a standby are
     /// not the server that was proven.
     pub(crate) async fn connect_to_examine(&self) -> Result<Session, ExamineError> {

@@ -269,7 +269,7 @@ impl Conditional {
         explain::check_functions(session, statement, &row.schemas()).await?;
         explain::check_unique_key(session, row, statement).await?;
         explain::check_column_names(session, row, statement).await?;
-        let (writing, open) = futures::try_join!(target.connect(), target.connect())?;
+        let (writing, open) = target.connect_writers(session).await?;
         let path = row.set_search_path();
         let prepare = |session| PreparedSession::new(session, &self.declared.statement, &path);
         let (writing, open) = futures::try_join!(prepare(writing), prepare(open))

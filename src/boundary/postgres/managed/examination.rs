@@ -258,7 +258,7 @@ impl Postgres {
         let prove = async {
             let mut results = ProbeResults::default();
             let run = async {
-                let (writing, open) = futures::try_join!(target.connect(), target.connect())?;
+                let (writing, open) = target.connect_writers(session).await?;
                 let mut canary = canary::PostgresCanary::new(template, writer, session, writing, open);
                 canary.prove(&Self::PROFILE, may_omit_claim, &mut results).await
             };
