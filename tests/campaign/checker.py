@@ -32,9 +32,6 @@ PATIENCE = 60.0
 WRITE_DEADLINE = 34.0
 """For how many seconds the API server may still store a write that it has admitted."""
 
-REPORT_DELAY = 10.0
-"""For how many seconds after a repair an operator may still report what it found before."""
-
 RESTLESS = 60
 """More versions of one status in ten seconds come from operators that contradict each other."""
 
@@ -129,7 +126,8 @@ def accused(events: list[Event]) -> list[Finding]:
         if event["what"] == "step" and event.get("extra") == "swap-table":
             expected_until[f"pg-{event['lock']}"] = math.inf
         elif event["what"] == "unguarded":
-            expected_until[event["boundary"]] = event["at"] + REPORT_DELAY
+            # The replica that found it repeats its finding until it has examined the boundary again.
+            expected_until[event["boundary"]] = event["at"] + PATIENCE
         elif event["what"] == "boundary" and event["reason"] == "ProbeFailed" and event["at"] > expected_until.get(event["boundary"], -math.inf):
             first.setdefault(event["boundary"], event)
     return [Finding("violated", name.partition("-")[2], f"the operator says that a probe of its own got into {name}", [event]) for name, event in first.items()]

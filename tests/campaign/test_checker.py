@@ -47,7 +47,7 @@ class Rules(unittest.TestCase):
         swap, guarded = of("step", fault="steal", extra="swap-table"), of("unguarded", first=1, last=0)
         violated = of("boundary", verdict="Violated", reason="ProbeFailed")
         self.assertEqual(self.found(swap, violated, guarded), [])
-        self.assertEqual(self.found(swap, guarded, violated | {"at": 11.0}), ["violated"])
+        self.assertEqual(self.found(swap, guarded, violated | {"at": 61.0}), ["violated"])
         self.assertEqual(self.found(swap | {"lock": "b"}, violated), ["violated"])
 
     def test_a_reported_rollback_needs_a_restore_or_a_lost_take(self) -> None:
