@@ -20,7 +20,7 @@ PROGRAM = {
     "policy-refuses-only-probes": [("!variables.probe && (authorizer", "!variables.probe || (authorizer")],
     "trigger-sought-anywhere": [("t.tgrelid = g.oid and t.tgname", "t.tgname")],
     "token-not-compared": [("if next < reached or", "if false or")],
-    "other-writers-checked": [("::text) <> ALL (ARRAY[", "::text) >= ALL (ARRAY["), ("and (@is_other_writer@)", "and false")],
+    "other-writers-checked": [("<>) all (@shared_with@", ">=) all (@shared_with@"), ("and (@is_other_writer@)", "and false")],
     "fence-read-from-snapshot": [("and claim = line for share;", "and claim = line;")],
     "key-column-ignored": [("continue when found;\n    if @observes@", "continue;\n    if @observes@")],
     "ticket-not-compared": [("coalesce(former_epoch, 0) <= ticket", "true")],

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import unittest
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from campaign.checker import check
+from campaign.defects import PROGRAM
 from campaign.history import Event
 from campaign.schedule import EXTRA_FAULTS, schedule
 
@@ -32,6 +34,16 @@ RECOVER: list[object] = ["recover", None, None, None]
 GRANTS = [of("granted", epoch=epoch, holder=holder) for epoch, holder in ((1, "x"), (2, "y"))]
 # x owns the lock and writes 1 to 5; then y does.
 TWO = [status(1, "x"), GRANTS[0], of("mark", epoch=1, n=0), status(2, "y", transitions=1), GRANTS[1], of("mark", epoch=2, n=5)]
+
+
+class Defects(unittest.TestCase):
+    """The seeded defects still apply to the product."""
+
+    def test_each_patch_matches_the_source_and_fits_in_its_place(self) -> None:
+        root = Path(__file__).resolve().parents[2]
+        source = b"".join(path.read_bytes() for folder in ("src", "charts") for path in (root / folder).rglob("*") if path.is_file())
+        misfits = [defect for defect, patches in PROGRAM.items() for old, new in patches if old.encode() not in source or len(new) > len(old)]
+        self.assertEqual(misfits, [])
 
 
 class Rules(unittest.TestCase):
