@@ -47,8 +47,8 @@ const (
 	// parentVariable carries the launcher's pid to its children, which have to know whether it is still there.
 	parentVariable = "FENCEDLOCK_CONTROLPLANE_PID"
 
-	// envtest's default of 20 s is too short for two busy cores.
-	patience = time.Minute
+	// envtest's default of 20 s is too short: on two saturated cores, an API server can need over a minute to become ready.
+	patience = 3 * time.Minute
 	// grace is how long a child may take to stop by itself; without open watches both need about a second.
 	grace = 2 * time.Second
 )
