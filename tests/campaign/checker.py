@@ -22,6 +22,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Any
 
 from campaign.history import Event
 from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK
@@ -79,17 +80,23 @@ def _place(event: Event) -> tuple[str, int]:
     return event["boundary"], event.get("life", 0)
 
 
+def _between(runs: list[list[Any]], lowest: float, highest: float) -> list[list[Any]]:
+    """The parts of these runs of writes whose numbers are in the range."""
+    parts = ([max(first, lowest), min(last, highest), *claim] for first, last, *claim in runs)
+    return [part for part in parts if part[0] <= part[1]]
+
+
 def _guarded(events: list[Event]) -> list[Event]:
     """What each server had accepted, without the writes to a copy of its table that did not have to be guarded yet."""
-    runs = {_place(event): event["runs"] for event in _accepted(events)}
+    accepted = {_place(event): event["runs"] for event in _accepted(events)}
+    guarded = dict(accepted)
     for gap in _of(events, "unguarded"):
-        parts = [
-            part
-            for first, last, *claim in runs.get(_place(gap), [])
-            for part in ([first, min(last, gap["first"] - 1), *claim], [max(first, gap["last"] + 1), last, *claim])
-        ]
-        runs[_place(gap)] = [part for part in parts if part[0] <= part[1]]
-    return [event | {"runs": runs[_place(event)]} for event in _accepted(events)]
+        tolerated = _between(accepted.get(_place(gap), []), gap["first"], gap["last"])
+        for (boundary, life), runs in guarded.items():
+            # A later backup contains the same writes. After restoring an earlier one, other writes reuse their numbers.
+            if boundary == gap["boundary"] and life >= gap.get("life", 0) and _between(runs, gap["first"], gap["last"]) == tolerated:
+                guarded[boundary, life] = _between(runs, -math.inf, gap["first"] - 1) + _between(runs, gap["last"] + 1, math.inf)
+    return [event | {"runs": guarded[_place(event)]} for event in _accepted(events)]
 
 
 def _verdicts(events: list[Event], lock: str, begin: int, end: int) -> set[object]:

@@ -101,6 +101,13 @@ class Rules(unittest.TestCase):
         for elsewhere in ({"life": 1}, {"boundary": "pg-b"}):
             self.assertEqual(self.found(*TWO, of("unguarded", first=6, last=9) | elsewhere, end), ["false-green", "stale-write"])
 
+    def test_writes_to_a_swapped_table_stay_tolerated_only_if_a_backup_restored_them(self) -> None:
+        end = accepted([1, 6, 1, "x"], [7, 7, 2, "y"], [8, 9, 1, "x"], [10, 11, 2, "y"])
+        swapped = [*TWO, of("unguarded", first=6, last=9), end]
+        self.assertEqual(self.found(*swapped, end | {"life": 1}), [])
+        rewritten = accepted([1, 5, 1, "x"], [6, 7, 2, "y"], [8, 9, 1, "x"], [10, 11, 2, "y"])
+        self.assertEqual(self.found(*swapped, rewritten | {"life": 1}), ["stale-write"])
+
     def test_the_ordered_lock_is_judged_by_its_takes(self) -> None:
         def found(*events: Event) -> list[str]:
             return self.found(*(event | {"lock": "g"} for event in events))
