@@ -260,7 +260,7 @@ async fn locks_that_are_no_leases_are_found_in_the_cluster() {
 /// Runs as a kubectl plugin, and finds Leases in a cluster where fencedlock is not installed.
 #[tokio::test]
 async fn audit_works_without_the_crds() {
-    let plane: &'static ControlPlane = Box::leak(Box::new(ControlPlane::start("bare")));
+    let plane = ControlPlane::start("bare").for_this_test();
     plane.kubectl(
         &["create", "-f", "-"],
         "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: deploy}\nspec: {holderIdentity: \

@@ -1,7 +1,5 @@
 //! Bad input: the affected lock reports the field, object and next step. Other locks are unaffected.
 
-use std::sync::LazyLock;
-
 use crate::{
     common::TIMEOUT,
     support::{Lab, lab::condition, lease::acquired_at, plane::ControlPlane},
@@ -85,19 +83,16 @@ fn install_loose_crd(plane: &ControlPlane, plural: &str, change: impl Fn(&mut Va
 /// outdated CRD would prune, never means efficiency-only.
 #[tokio::test]
 async fn malformed_locks_are_reported_and_isolated() {
-    static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| {
-        let plane = ControlPlane::start("loose");
-        plane.install_crds();
-        plane
-    });
+    let plane = ControlPlane::start("loose").for_this_test();
+    plane.install_crds();
     for plural in ["fencedlocks", "writeboundaries"] {
-        install_loose_crd(&PLANE, plural, |schema| {
+        install_loose_crd(plane, plural, |schema| {
             schema.as_object_mut().unwrap().remove("x-kubernetes-validations");
             schema["properties"]["spec"] =
                 json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
         });
     }
-    let lab = Lab::on(&PLANE).await;
+    let lab = Lab::on(plane).await;
     let kind = ApiResource::erase::<FencedLock>(&());
     let raw = Api::<DynamicObject>::namespaced_with(lab.admin.clone(), &lab.namespace, &kind);
     let lease = json!({"lease": {"name": "x"}});

@@ -1,15 +1,12 @@
 //! Kubernetes components can write to guarded objects regardless of the lock's owner (see the table in
 //! docs/kubernetes.md). Tested first from their built-in permissions, then with the real controllers.
 
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::collections::BTreeSet;
 
 use crate::{
     guard::start_guarded_plane,
     objects::{ObjectFixture, owner},
-    support::{
-        plane::ControlPlane,
-        requests::{JSON, JSON_PATCH, Requester},
-    },
+    support::requests::{JSON, JSON_PATCH, Requester},
 };
 use fencedlock::{
     api::GuardMode,
@@ -142,8 +139,8 @@ const OWN_OBJECTS: [(&str, &str); 5] = [
 /// Detects a Kubernetes version that gives a component new write permissions.
 #[tokio::test]
 async fn cluster_components_are_exempt_only_where_they_may_write() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("rights"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("rights").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
     let group_of =
         |version: &str| version.split_once('/').map_or_else(String::new, |(group, _)| group.to_owned());
@@ -162,7 +159,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
         }
         targets.push(json!({"group": group, "resource": plural, "selector": "guarded=yes"}));
     }
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &["apply", "-n", &namespace, "-f", "-"],
         &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string(),
     );
@@ -174,7 +171,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
     );
 
     let read = |what: &str| -> Value {
-        serde_json::from_str(&DEDICATED_PLANE.kubectl(&["get", what, "-o", "json"], "")).unwrap()
+        serde_json::from_str(&plane.kubectl(&["get", what, "-o", "json"], "")).unwrap()
     };
     let roles = read("clusterroles");
     let bindings = read("clusterrolebindings");
@@ -238,7 +235,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
         if user.starts_with("system:node:") {
             groups.push("system:nodes");
         }
-        let requester = Requester::impersonating(&DEDICATED_PLANE, &user, &groups).await;
+        let requester = Requester::impersonating(plane, &user, &groups).await;
         let reply = requester.merge(&path, json!({"metadata": {"annotations": {"written-by": user}}})).await;
         let is_own = OWN_OBJECTS.contains(&(user.as_str(), plural));
         if (reply.status == 200) == is_own {
@@ -256,8 +253,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
             "apis/apps/v1/namespaces/{}/statefulsets/written",
         ),
     ] {
-        let requester =
-            Requester::impersonating(&DEDICATED_PLANE, user, &["system:masters", "system:nodes"]).await;
+        let requester = Requester::impersonating(plane, user, &["system:masters", "system:nodes"]).await;
         let reply = requester
             .send("DELETE", &format!("/{}?dryRun=All", path.replace("{}", &namespace)), JSON, &Value::Null)
             .await;
@@ -272,8 +268,7 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
     let fewer = json!({"metadata": {"annotations": {"fencedlock.dev/status-writers": ""}}});
     assert_eq!(Requester::new(objects.operator.clone()).merge(&budget, fewer).await.status, 200);
     let evicts = async |n: u8| {
-        let server =
-            Requester::impersonating(&DEDICATED_PLANE, "system:apiserver", &["system:masters"]).await;
+        let server = Requester::impersonating(plane, "system:apiserver", &["system:masters"]).await;
         server
             .merge(&format!("{budget}/status?dryRun=All"), json!({"status": {"disruptionsAllowed": n}}))
             .await
@@ -294,16 +289,15 @@ async fn cluster_components_are_exempt_only_where_they_may_write() {
 #[tokio::test]
 #[ignore = "needs kube-controller-manager: make test-controllers"]
 async fn kubernetes_own_controllers_keep_working() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("controllers"));
-    let _controllers = DEDICATED_PLANE.start_controllers();
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("controllers").for_this_test();
+    let _controllers = plane.start_controllers();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
-    let kubectl = |args: &[&str]| DEDICATED_PLANE.kubectl(&[&["-n", &namespace][..], args].concat(), "");
-    let apply =
-        |object: Value| DEDICATED_PLANE.kubectl(&["apply", "-n", &namespace, "-f", "-"], &object.to_string());
+    let kubectl = |args: &[&str]| plane.kubectl(&[&["-n", &namespace][..], args].concat(), "");
+    let apply = |object: Value| plane.kubectl(&["apply", "-n", &namespace, "-f", "-"], &object.to_string());
     let until =
         |object: &str, what: &str| kubectl(&["wait", object, &format!("--for={what}"), "--timeout=120s"]);
-    DEDICATED_PLANE.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
+    plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
     kubectl(&[
         "create",
         "role",
@@ -435,12 +429,12 @@ async fn kubernetes_own_controllers_keep_working() {
     }
     // A rollback sends the former fence, but the current one is kept.
     let undo = ["rollout", "undo", "-n", namespace.as_str(), "deployment/rolled", "--to-revision=1"];
-    let (is_undone, output) = DEDICATED_PLANE.try_kubectl(&undo, "");
+    let (is_undone, output) = plane.try_kubectl(&undo, "");
     assert!(
         !is_undone && output.contains("epoch 8 of write boundary objects belongs to worker-b"),
         "{output}"
     );
-    DEDICATED_PLANE.kubectl(&[&undo[..], &["--as=deployer", "--as-group=system:masters"][..]].concat(), "");
+    plane.kubectl(&[&undo[..], &["--as=deployer", "--as-group=system:masters"][..]].concat(), "");
     until("deployment/rolled", &revision(4));
     until("deployment/rolled", r"jsonpath={.metadata.annotations.fencedlock\.dev/epoch}=8");
 
@@ -509,5 +503,5 @@ async fn kubernetes_own_controllers_keep_working() {
     assert_eq!(kubectl(&["get", "configmap", "web", "-o", "jsonpath={.metadata.ownerReferences}"]), "");
     assert_eq!(b.send("DELETE", &path("apps", "statefulsets/kept"), JSON, &Value::Null).await.status, 200);
     until("persistentvolumeclaim/data-kept-0", "delete");
-    DEDICATED_PLANE.kubectl(&["delete", "namespace", &namespace, "--timeout=120s"], "");
+    plane.kubectl(&["delete", "namespace", &namespace, "--timeout=120s"], "");
 }

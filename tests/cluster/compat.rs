@@ -376,8 +376,7 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
     for stored in versions() {
         let namespace = stored.namespace();
         // `Lab` needs a static reference, so the control plane is stopped explicitly below.
-        let plane: &'static ControlPlane =
-            Box::leak(Box::new(ControlPlane::start(&format!("compat-{}", stored.version))));
+        let plane = ControlPlane::start(&format!("compat-{}", stored.version)).for_this_test();
         let lab = Lab { plane, namespace: namespace.clone(), admin: admin(plane).await };
         lab.create_namespace(&namespace).await;
         plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");

@@ -1,10 +1,7 @@
 //! Two concurrent operators crash repeatedly during takeovers. No epoch is lost, repeated or granted twice,
 //! and the final holder gets its grant.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, LazyLock},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use crate::support::{Lab, lease::acquired_at, plane::ControlPlane};
 use fencedlock::{
@@ -139,18 +136,15 @@ async fn two_operators_that_crash_at_any_moment_issue_each_epoch_once() {
 /// After an API server outage breaks its watches, the operator resumes from the current Lease.
 #[tokio::test]
 async fn an_api_server_that_restarts_costs_no_epoch() {
-    static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| {
-        let plane = ControlPlane::start("restart");
-        plane.install_crds();
-        plane
-    });
-    let lab = Lab::on(&PLANE).await;
+    let plane = ControlPlane::start("restart").for_this_test();
+    plane.install_crds();
+    let lab = Lab::on(plane).await;
     let _operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
-    PLANE.command("stop-apiserver");
-    PLANE.command("start-apiserver");
+    plane.command("stop-apiserver");
+    plane.command("start-apiserver");
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
     lab.lease("a").put(Some("x"), Some(2), acquired_at(2)).await;
     let lock = lab

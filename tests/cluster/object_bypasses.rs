@@ -311,8 +311,8 @@ async fn every_bypass_permission_is_reported() {
 /// no finding for an exempt one.
 #[tokio::test]
 async fn verdict_depends_on_the_subject_of_a_bypass() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("answered"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("answered").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
     let _operator = objects.start_operator();
     objects.declare(spec("PodIdentity")).await;
@@ -343,7 +343,7 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
                 },
             ],
         });
-        DEDICATED_PLANE.kubectl(&["apply", "-n", &namespace, "-f", "-"], &items.to_string());
+        plane.kubectl(&["apply", "-n", &namespace, "-f", "-"], &items.to_string());
         let status = objects.until_verdict(verdict, "BypassFound").await;
         let bypass_free = status.conditions.iter().find(|c| c.type_ == on_boundary::BYPASS_FREE).unwrap();
         assert!(
@@ -353,7 +353,7 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
             bypass_free.message
         );
         if name == "worker" {
-            DEDICATED_PLANE.kubectl(&["delete", "rolebinding", name, "-n", &namespace], "");
+            plane.kubectl(&["delete", "rolebinding", name, "-n", &namespace], "");
             objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
         }
     }
@@ -367,8 +367,8 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
 /// Each policy change is reported, as are writes made while the policies were not in force.
 #[tokio::test]
 async fn policy_changes_and_unguarded_writes_are_reported() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("changed"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("changed").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
     let at_7 = owner(7, "worker-a", Some(objects.uid("worker-a")));
     let backend = objects.backend(spec("PodIdentity"), GuardMode::Enforce);
@@ -428,17 +428,17 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     .into_iter()
     .filter(|(_, name, ..)| *name != "fencedlock-carry" || has_mutating_policy())
     {
-        DEDICATED_PLANE.kubectl(&["patch", kind, name, "--type=json", "-p", &change.to_string()], "");
+        plane.kubectl(&["patch", kind, name, "--type=json", "-p", &change.to_string()], "");
         let altered = objects
             .examined(spec("PodIdentity"))
             .await
             .guard_altered
             .unwrap_or_else(|| panic!("{expected}: the change is not reported"));
         assert!(altered.contains(name) && altered.contains(expected), "{expected}: {altered}");
-        DEDICATED_PLANE.kubectl(&["replace", "-f", "-"], &policies());
+        plane.kubectl(&["replace", "-f", "-"], &policies());
     }
     // While the guard is disabled, a writer exempts itself and a label is removed.
-    disable_guard(&DEDICATED_PLANE);
+    disable_guard(plane);
     let b = objects.worker("worker-b").await;
     let worker_user = format!("system:serviceaccount:{namespace}:worker");
     // The write takes effect only once both the guard and the mutating policy are unloaded.
@@ -451,7 +451,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         exempt_self().await["metadata"]["annotations"]["fencedlock.dev/exempt"] == worker_user.as_str()
     })
     .await;
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &policies());
+    plane.kubectl(&["apply", "-f", "-"], &policies());
     let examination = objects.examined(spec("PodIdentity")).await;
     let [text] = bypass_messages(&examination)[..] else {
         panic!("{:?} {:?}", bypass_messages(&examination), examination.guard_altered)
@@ -479,7 +479,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
     assert_eq!(bypass_messages(&objects.examined(spec("PodIdentity")).await), Vec::<&str>::new());
 
     // A writer records its own pod as the owner.
-    disable_guard(&DEDICATED_PLANE);
+    disable_guard(plane);
     let uid_b = objects.uid("worker-b");
     let claim_ownership = async || {
         b.merge(&objects.web(), json!({"metadata": {"annotations": {"fencedlock.dev/holder-uid": uid_b}}}))
@@ -490,7 +490,7 @@ async fn policy_changes_and_unguarded_writes_are_reported() {
         claim_ownership().await["metadata"]["annotations"]["fencedlock.dev/holder-uid"] == uid_b.as_str()
     })
     .await;
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &policies());
+    plane.kubectl(&["apply", "-f", "-"], &policies());
     let request =
         ExamineRequest { is_known: true, is_activated: true, owner: Some(at_7), ..ExamineRequest::default() };
     let examination = backend.examine(&request).await.unwrap();

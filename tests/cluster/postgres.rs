@@ -617,20 +617,17 @@ fn condition_of_boundary<'a>(
 /// next owner.
 #[tokio::test]
 async fn api_server_restart_leaves_the_database_guarded() {
-    static PLANE: std::sync::LazyLock<crate::support::plane::ControlPlane> = std::sync::LazyLock::new(|| {
-        let plane = crate::support::plane::ControlPlane::start("restart-postgres");
-        plane.install_crds();
-        plane
-    });
-    let lab = Lab::on(&PLANE).await;
+    let plane = crate::support::plane::ControlPlane::start("restart-postgres").for_this_test();
+    plane.install_crds();
+    let lab = Lab::on(plane).await;
     let db = Db::new().await;
     let _operator = enforced(&lab, &db).await;
     let owner = db.session_with_claim(&lab.claim(1, "x")).await;
     let successor = db.session_with_claim(&lab.claim(2, "y")).await;
-    PLANE.command("stop-apiserver");
+    plane.command("stop-apiserver");
     assert_eq!(sqlstate(&owner, "update t set v = 'alone'").await, "ok");
     assert_eq!(sqlstate(&successor, "update t set v = 'early'").await, "FL002");
-    PLANE.command("start-apiserver");
+    plane.command("start-apiserver");
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
     lab.until_active("a", 2, "y").await;
     assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");

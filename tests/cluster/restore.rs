@@ -1,22 +1,15 @@
 //! Real restores of etcd, the database or both, and a namespace that moves to another cluster. Afterwards the
 //! next epoch exceeds all earlier ones, and former owners are refused.
 
-use std::sync::LazyLock;
-
 use crate::{
     guard::start_guarded_plane,
     pg::{Db, sqlstate},
     postgres::{boundary, critical_lock, enforced},
     recover::{recover, run_tool},
-    support::{Lab, lab::admin, lab::epoch, lease::acquired_at, plane::ControlPlane},
+    support::{Lab, lab::admin, lab::epoch, lease::acquired_at},
 };
 use fencedlock::api::{Verdict, WriteBoundary};
 use kube::api::DeleteParams;
-
-/// A dedicated control plane, because the test stops and restores it.
-static RESTORED: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("restored"));
-/// The cluster that a namespace is moved to.
-static OTHER: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("other"));
 
 /// A database dump, deleted on drop.
 struct Dump(std::path::PathBuf);
@@ -67,12 +60,13 @@ fn fence_of(boundary: Option<&WriteBoundary>) -> Option<u64> {
 /// harmless. Negative control: restoring both without `recover` issues an epoch twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restore_the_next_epoch_is_above_everything() {
+    let plane = start_guarded_plane("restored").for_this_test();
     let cases = [(true, false), (false, true), (true, true)]
         .map(|case| [false, true].map(|recovers| (case, recovers)));
     for ((etcd, database), recovers) in cases.into_iter().flatten() {
         let together = etcd && database;
         let case = format!("etcd-{etcd}-database-{database}-recovers-{recovers}");
-        let lab = Lab::on(&RESTORED).await;
+        let lab = Lab::on(plane).await;
         let db = Db::new().await;
         let operator = enforced(&lab, &db).await;
         operator.stop().await;
@@ -162,7 +156,8 @@ async fn a_namespace_in_another_cluster_begins_above_the_old_database() {
     // Delete the old cluster's lock, so that no operator there competes for the fence.
     old.locks().delete("a", &DeleteParams::default()).await.unwrap();
 
-    let lab = Lab { plane: &OTHER, namespace: old.namespace.clone(), admin: admin(&OTHER).await };
+    let other = start_guarded_plane("other").for_this_test();
+    let lab = Lab { plane: other, namespace: old.namespace.clone(), admin: admin(other).await };
     lab.create_namespace(&lab.namespace).await;
     lab.install_chart(&[&lab.namespace]);
     lab.share_secret(&db).await;

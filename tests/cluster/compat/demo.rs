@@ -35,7 +35,7 @@ struct Demo {
 }
 
 async fn restore_cluster(stored: &StoredVersion) -> RestoredCluster {
-    let plane: &'static ControlPlane = Box::leak(Box::new(ControlPlane::start("compat-demo")));
+    let plane = ControlPlane::start("compat-demo").for_this_test();
     let lab = Lab { plane, namespace: "demo".into(), admin: admin(plane).await };
     lab.create_namespace("demo").await;
     plane.kubectl(&["label", "namespace", "demo", "fencedlock.dev/named=true"], "");

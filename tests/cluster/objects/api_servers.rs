@@ -5,12 +5,12 @@ use super::*;
 /// An API server that does not enforce the policies is detected, even if all others do.
 #[tokio::test]
 async fn every_api_server_is_tried() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("two"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("two").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let at_7 = owner(7, "worker-a", Some(objects.uid("worker-a")));
     let others = [
-        DEDICATED_PLANE.start_extra_apiserver(&[]),
-        DEDICATED_PLANE.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
+        plane.start_extra_apiserver(&[]),
+        plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
     ];
     let clients = [objects.operator_at(others[0].port).await, objects.operator_at(others[1].port).await];
     let first = ("first".to_owned(), objects.operator.clone());
@@ -41,7 +41,7 @@ async fn every_api_server_is_tried() {
     let since_36 = if has_mutating_policy() { ",MutatingAdmissionPolicy" } else { "" };
     let without =
         format!("ValidatingAdmissionPolicy,ValidatingAdmissionWebhook,MutatingAdmissionWebhook{since_36}");
-    let old = DEDICATED_PLANE.start_extra_apiserver(&[
+    let old = plane.start_extra_apiserver(&[
         "--runtime-config=admissionregistration.k8s.io/v1=false",
         &format!("--disable-admission-plugins={without}"),
     ]);
@@ -71,13 +71,13 @@ async fn every_api_server_is_tried() {
 /// Every API server behind a shared address must be observed to refuse. An unreachable one is reported.
 #[tokio::test]
 async fn every_api_server_behind_one_address_is_tried() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("address"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("address").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let more = [
-        DEDICATED_PLANE.start_extra_apiserver(&[]),
-        DEDICATED_PLANE.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
+        plane.start_extra_apiserver(&[]),
+        plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]),
     ];
-    let first = SocketAddr::from(([127, 0, 0, 1], DEDICATED_PLANE.port()));
+    let first = SocketAddr::from(([127, 0, 0, 1], plane.port()));
     let [good, unenforcing] = more.each_ref().map(|server| SocketAddr::from(([127, 0, 0, 1], server.port)));
     for server in &more {
         objects.operator_at(server.port).await;
@@ -85,7 +85,7 @@ async fn every_api_server_behind_one_address_is_tried() {
     // API servers on one host share an identity Lease, so simulate the Lease of a second host.
     let identity = "apiserver.kubernetes.io/identity=kube-apiserver";
     eventually("the API server's identity Lease", async || {
-        DEDICATED_PLANE
+        plane
             .kubectl(&["get", "leases", "-n", "kube-system", "-l", identity, "-o", "name"], "")
             .lines()
             .count()
@@ -107,9 +107,9 @@ async fn every_api_server_behind_one_address_is_tried() {
                 "renewTime": MicroTime(renewed),
             },
         });
-        DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &lease.to_string());
+        plane.kubectl(&["apply", "-f", "-"], &lease.to_string());
     };
-    let config = objects.operator_config(DEDICATED_PLANE.port()).await;
+    let config = objects.operator_config(plane.port()).await;
     let examine = async |targets: &[SocketAddr]| {
         let balancer = Proxy::round_robin(targets.to_vec()).await;
         let servers = ApiServers::At(vec![balancer.address.to_string()], Box::new(config.clone()));

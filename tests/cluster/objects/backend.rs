@@ -249,11 +249,11 @@ async fn invalid_targets_are_reported() {
 /// Follows docs/kubernetes.md to disable the guard in an emergency and to remove it from objects permanently.
 #[tokio::test]
 async fn guard_can_be_disabled_and_removed() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("glass"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("glass").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.as_str();
     let web = objects.web();
-    DEDICATED_PLANE.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named=true"], "");
+    plane.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named=true"], "");
     let configmaps = format!("/api/v1/namespaces/{namespace}/configmaps");
     let never = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "never"}});
     let operator = objects.start_operator();
@@ -272,7 +272,7 @@ async fn guard_can_be_disabled_and_removed() {
     let b = objects.worker("worker-b").await;
     let until = async |status: u16| objects.until_refused(&b, &web, status == 403).await;
     until(403).await;
-    DEDICATED_PLANE
+    plane
         .kubectl(&["delete", "validatingadmissionpolicybinding", "fencedlock-guard", "fencedlock-named"], "");
     until(200).await;
     let status = objects.until_verdict(BoundaryVerdict::Violated, "GuardAltered").await;
@@ -281,7 +281,7 @@ async fn guard_can_be_disabled_and_removed() {
         installed.message.contains("ValidatingAdmissionPolicyBinding \"fencedlock-guard\" is missing"),
         "{installed:?}"
     );
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &policies());
+    plane.kubectl(&["apply", "-f", "-"], &policies());
     until(403).await;
     objects.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
 
@@ -294,20 +294,20 @@ async fn guard_can_be_disabled_and_removed() {
     objects.lab.boundaries().delete("objects", &kube::api::DeleteParams::default()).await.unwrap();
     operator.stop().await;
     until(403).await;
-    DEDICATED_PLANE.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named-"], "");
-    disable_guard(&DEDICATED_PLANE);
+    plane.kubectl(&["label", "namespace", namespace, "fencedlock.dev/named-"], "");
+    disable_guard(plane);
     until(200).await;
     let labels = ["boundary", "mode", "claim-kind"].map(|key| format!("fencedlock.dev/{key}-"));
     // The mutating policy restores the labels until it is unloaded.
     eventually("the labels to be removed", async || {
-        let kubectl = |args: &[&str]| DEDICATED_PLANE.kubectl(&[args, &["-n", namespace]].concat(), "");
+        let kubectl = |args: &[&str]| plane.kubectl(&[args, &["-n", namespace]].concat(), "");
         kubectl(&[["label", "configmap", "web"], labels.each_ref().map(String::as_str)].concat());
         kubectl(&["get", "configmaps", "-l", "fencedlock.dev/boundary=objects", "-o", "name"]).is_empty()
     })
     .await;
     let annotations = ["epoch", "holder", "holder-uid", "exempt", "status-writers", "claim"]
         .map(|key| format!("fencedlock.dev/{key}-"));
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &[
             &["annotate", "configmap", "web", "-n", namespace][..],
             &annotations.each_ref().map(String::as_str)[..],
@@ -315,7 +315,7 @@ async fn guard_can_be_disabled_and_removed() {
         .concat(),
         "",
     );
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &policies());
+    plane.kubectl(&["apply", "-f", "-"], &policies());
     // The guard applies to labelled objects again, and the former target is no longer labelled.
     let sentinel = json!({
         "apiVersion": "v1",

@@ -68,14 +68,17 @@ async fn a_missing_crd_voids_the_proof_but_delays_no_grant() {
     let widget =
         json!({"apiVersion": format!("{group}/v1alpha1"), "kind": "Widget", "metadata": {"name": "w"}});
     let path = format!("{widgets}/w");
-    // The second round replaces the target with a new object of the same name.
-    for _ in 0..2 {
+    let create_fenced_widget = async || {
         eventually("the CRD", async || {
             (a.send("POST", &widgets, JSON, &widget).await.status == 201).then_some(())
         })
         .await;
         objects.until_refused(&b, &path, true).await;
         objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    };
+    // The second round replaces the target with a new object of the same name.
+    for _ in 0..2 {
+        create_fenced_widget().await;
         assert_eq!(a.send("DELETE", &path, JSON, &Value::Null).await.status, 200);
     }
 
@@ -86,6 +89,8 @@ async fn a_missing_crd_voids_the_proof_but_delays_no_grant() {
     assert!(objects.backend(spec, GuardMode::Enforce).activate(&next).await.is_err());
     install_crd(&group, "Widget", "v1alpha1", true);
     objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    // Only a running watch reports the deletion at once, and fencing a new object shows that it runs again.
+    create_fenced_widget().await;
     PLANE.kubectl(&["delete", "crd", &format!("widgets.{group}")], "");
     objects.until_without_proof("install its CRD").await;
 }
@@ -145,9 +150,9 @@ async fn an_owner_object_in_mode_observe_is_not_protected() {
 
 #[tokio::test]
 async fn a_check_that_cannot_run_is_no_pass() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("unchecked"));
+    let plane = start_guarded_plane("unchecked").for_this_test();
     const GUARD_ROLE: &str = "clusterrole/fencedlock-fencedlock-guard";
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let objects = ObjectFixture::on(plane).await;
     let backend = || objects.backend(spec("PodIdentity"), GuardMode::Enforce);
     let request = ExamineRequest { is_known: true, ..ExamineRequest::default() };
     backend().activate(&owner(1, "worker-a", Some(objects.uid("worker-a")))).await.unwrap();
@@ -160,7 +165,7 @@ async fn a_check_that_cannot_run_is_no_pass() {
     };
 
     objects.set_verbs(GUARD_ROLE, "default", json!(["get"]));
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &["patch", GUARD_ROLE, "--type=json", "-p", r#"[{"op": "remove", "path": "/rules/1"}]"#],
         "",
     );
@@ -185,7 +190,7 @@ async fn a_check_that_cannot_run_is_no_pass() {
         Ok(Some(Change::Guard)),
         "the initial notification"
     );
-    disable_guard(&DEDICATED_PLANE);
+    disable_guard(plane);
     assert!(!followed.observe().await.unwrap().trusted);
     assert_eq!(tokio::time::timeout(TIMEOUT, changes.recv()).await, Ok(Some(Change::Guard)));
     watch.abort();
@@ -194,11 +199,11 @@ async fn a_check_that_cannot_run_is_no_pass() {
         Ok(Activation::Activated)
     );
 
-    DEDICATED_PLANE.kubectl(&["delete", GUARD_ROLE], "");
+    plane.kubectl(&["delete", GUARD_ROLE], "");
     let error =
         eventually("the policies to be unreadable", async || backend().report(&request).await.err()).await;
     assert!(matches!(error, ExamineError::VoidsProof(_)), "{error:?}");
-    DEDICATED_PLANE.command("stop-apiserver");
+    plane.command("stop-apiserver");
     let outage = backend().report(&request).await;
     assert!(matches!(outage, Err(ExamineError::Inconclusive(_))), "an outage is no evidence: {outage:?}");
 }

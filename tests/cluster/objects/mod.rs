@@ -418,8 +418,8 @@ async fn an_unmodified_writer_is_fenced_by_the_api_server() {
 /// Deleting and restoring a binding are also reported immediately.
 #[tokio::test]
 async fn target_and_binding_changes_are_detected_immediately() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("watched"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("watched").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
     let web = objects.web();
     let _operator = objects.start_operator();
@@ -441,14 +441,14 @@ async fn target_and_binding_changes_are_detected_immediately() {
     verdicts.until_reasons(&["NotActivated", "RiskAccepted"]).await;
     assert_eq!(a.merge(&web.replace("/web", "/late"), data("a")).await.status, 200);
 
-    DEDICATED_PLANE.kubectl(&["delete", "validatingadmissionpolicybinding", "fencedlock-guard"], "");
+    plane.kubectl(&["delete", "validatingadmissionpolicybinding", "fencedlock-guard"], "");
     objects.until_verdict(BoundaryVerdict::Violated, "GuardAltered").await;
-    DEDICATED_PLANE.kubectl(&["apply", "-f", "-"], &policies());
+    plane.kubectl(&["apply", "-f", "-"], &policies());
     // The verdict recovers only once the policy is in force again.
     objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
     assert_eq!(b.merge(&web, data("late")).await.status, 403);
     // A missing permission to watch the targets is reported.
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &[
             "patch",
             "role",

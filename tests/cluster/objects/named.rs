@@ -6,12 +6,12 @@ use super::*;
 /// covers recreation, `/scale`, and writes before the object has its fence.
 #[tokio::test]
 async fn named_target_is_fenced_before_it_exists() {
-    static DEDICATED_PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("named"));
-    let objects = ObjectFixture::on(&DEDICATED_PLANE).await;
+    let plane = start_guarded_plane("named").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
     let namespace = objects.lab.namespace.clone();
-    DEDICATED_PLANE.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
+    plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
     objects.grant_to_operator("deployments.apps", &["get", "list", "watch", "patch"]);
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &[
             "create",
             "role",
@@ -33,11 +33,10 @@ async fn named_target_is_fenced_before_it_exists() {
         },
         "data": {"planted": "Observe\nPodIdentity\n1\nz\n-", "planted_targets": "deployments.apps/web"},
     });
-    DEDICATED_PLANE.kubectl(&["create", "-f", "-"], &planted.to_string());
+    plane.kubectl(&["create", "-f", "-"], &planted.to_string());
     let account = format!("--serviceaccount={namespace}:worker");
-    DEDICATED_PLANE
-        .kubectl(&["create", "rolebinding", "scales", "-n", &namespace, "--role=scales", &account], "");
-    DEDICATED_PLANE.kubectl(&["create", "deployment", "web", "-n", &namespace, "--image=x"], "");
+    plane.kubectl(&["create", "rolebinding", "scales", "-n", &namespace, "--role=scales", &account], "");
+    plane.kubectl(&["create", "deployment", "web", "-n", &namespace, "--image=x"], "");
     let named = json!({
         "claim": "PodIdentity",
         "exemptions": [{"user": "helm", "reason": "r"}],
@@ -77,18 +76,17 @@ async fn named_target_is_fenced_before_it_exists() {
     // The policies never affect elections.
     let leases =
         json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "web"}});
-    DEDICATED_PLANE.kubectl(
+    plane.kubectl(
         &["create", "role", "leases", "-n", &namespace, "--verb=*", "--resource=leases.coordination.k8s.io"],
         "",
     );
-    DEDICATED_PLANE
-        .kubectl(&["create", "rolebinding", "leases", "-n", &namespace, "--role=leases", &account], "");
+    plane.kubectl(&["create", "rolebinding", "leases", "-n", &namespace, "--role=leases", &account], "");
     let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
     eventually("the Lease to be created", async || b.send("POST", &path, JSON, &leases).await.status == 201)
         .await;
     // Only the operator may write the record, and it discards any preexisting content.
-    let stored = DEDICATED_PLANE
-        .kubectl(&["get", "configmap", "fencedlock-fences", "-n", &namespace, "-o", "json"], "");
+    let stored =
+        plane.kubectl(&["get", "configmap", "fencedlock-fences", "-n", &namespace, "-o", "json"], "");
     let stored: Value = serde_json::from_str(&stored).unwrap();
     assert!(
         stored["data"]["planted"].is_null() && stored["metadata"]["ownerReferences"].is_null(),
@@ -146,8 +144,7 @@ async fn named_target_is_fenced_before_it_exists() {
     );
     assert_eq!(examined.fence, Some(Fence { epoch: Epoch::new(9).unwrap(), holder: None }));
     // An API server that does not enforce the record blocks the next grant and is reported.
-    let unenforcing =
-        DEDICATED_PLANE.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]);
+    let unenforcing = plane.start_extra_apiserver(&["--disable-admission-plugins=ValidatingAdmissionPolicy"]);
     let unenforcing = ("unenforcing".to_owned(), objects.operator_at(unenforcing.port).await);
     let servers = ApiServers::These(vec![("first".to_owned(), objects.operator.clone()), unenforcing]);
     let blocked = objects
@@ -171,7 +168,7 @@ async fn named_target_is_fenced_before_it_exists() {
     let limits = |examined: &Examination| conclude(examined, None, Some(1), Timestamp::now()).0.limits;
     let mixed = objects.backend(mixed, GuardMode::Enforce).examine(&ExamineRequest::default()).await.unwrap();
     assert_eq!(limits(&mixed), [limits_without_mutating_policy(), vec![LimitName::CreateNotFenced]].concat());
-    DEDICATED_PLANE.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named-"], "");
+    plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named-"], "");
     let opted_out = backend.examine(&ExamineRequest::default()).await.unwrap();
     assert_eq!(
         limits(&opted_out),

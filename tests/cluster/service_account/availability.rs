@@ -1,6 +1,6 @@
 //! The guard must not lock up a cluster: each way of losing the operator or the boundary leaves a way to write.
 
-use std::{process::Output, sync::LazyLock, time::Duration};
+use std::{process::Output, time::Duration};
 
 use fencedlock::api::WriteBoundary;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::MicroTime, jiff::Timestamp};
@@ -169,12 +169,12 @@ async fn enrolling_the_account_for_another_lock_does_not_stop_the_next_leader() 
 /// Uses a dedicated control plane, because the emergency command affects every release.
 #[tokio::test(flavor = "multi_thread")]
 async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operator() {
-    static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| ControlPlane::start("emergency"));
-    PLANE.install_crds();
-    let fixture = Fixture::on(&PLANE).await;
+    let plane = ControlPlane::start("emergency").for_this_test();
+    plane.install_crds();
+    let fixture = Fixture::on(plane).await;
     let namespace = &fixture.lab.namespace;
     let run_helm = |args: &[&str]| {
-        let target = ["--namespace", namespace, "--kubeconfig", PLANE.kubeconfig.to_str().unwrap()];
+        let target = ["--namespace", namespace, "--kubeconfig", plane.kubeconfig.to_str().unwrap()];
         let Output { status, stdout, stderr } = helm(&[args, &target].concat());
         assert!(status.success(), "helm {args:?}: {}", String::from_utf8_lossy(&stderr));
         String::from_utf8(stdout).unwrap()
@@ -188,7 +188,7 @@ async fn emergency_commands_and_helm_uninstall_open_the_guard_without_the_operat
 
     let for_one_account = format!("kubectl -n {namespace} delete rolebinding {}", fixture.role_name());
     for command in [EMERGENCY_COMMAND, &for_one_account] {
-        PLANE.kubectl(&command.split(' ').skip(1).collect::<Vec<_>>(), "");
+        plane.kubectl(&command.split(' ').skip(1).collect::<Vec<_>>(), "");
         fixture.until_admitted(&leader).await;
         run_helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
         eventually("helm upgrade to restore the guard", async || !fixture.write(&leader).await).await;

@@ -1,10 +1,11 @@
 //! A real control plane. Its launcher exits when its standard input closes, so no process outlives the tests.
 
 use std::{
+    cell::RefCell,
     io::{BufRead, BufReader, Write},
     path::{Path, PathBuf},
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
-    sync::{Mutex, OnceLock},
+    sync::{Mutex, OnceLock, PoisonError},
 };
 
 use serde_json::Value;
@@ -85,6 +86,29 @@ impl ControlPlane {
             apiserver: ready["pids"]["apiserver"].as_u64().unwrap(),
             launcher: Mutex::new((child, stdin, stdout)),
         }
+    }
+
+    /// Gives a dedicated control plane the lifetime that fixtures require. It stops when the calling test's
+    /// thread exits, because idle ones would take CPU from all later tests. Its logs are kept.
+    pub fn for_this_test(self) -> &'static Self {
+        struct KillOnDrop(&'static ControlPlane);
+        impl Drop for KillOnDrop {
+            fn drop(&mut self) {
+                self.0.kill();
+            }
+        }
+        thread_local!(static PLANES: RefCell<Vec<KillOnDrop>> = const { RefCell::new(Vec::new()) });
+
+        let plane = Box::leak(Box::new(self));
+        PLANES.with_borrow_mut(|planes| planes.push(KillOnDrop(plane)));
+        plane
+    }
+
+    /// Kills the launcher, and with it the servers.
+    fn kill(&self) {
+        let child = &mut self.launcher.lock().unwrap_or_else(PoisonError::into_inner).0;
+        let _ = child.kill();
+        let _ = child.wait();
     }
 
     /// The API server's port.
@@ -235,10 +259,7 @@ impl ControlPlane {
 impl Drop for ControlPlane {
     /// Applies to dedicated control planes. The shared one exits with the process.
     fn drop(&mut self) {
-        if let Ok(launcher) = self.launcher.get_mut() {
-            let _ = launcher.0.kill();
-            let _ = launcher.0.wait();
-        }
+        self.kill();
         let _ = std::fs::remove_dir_all(&self.dir);
     }
 }
