@@ -10,7 +10,7 @@ help: ## list the commands
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
 SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-redis test-clients test-cluster test-controllers test-demo test-campaign e2e
-SLOW_SUITES := test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-dist
+SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
 # Runs a benchmark with the static binary that the image ships.
@@ -212,13 +212,23 @@ fuzz: ## fuzz each of our five parsers for ten minutes; needs a C++ compiler
 .PHONY: lint
 lint: ## check formatting, clippy, rustdoc, licences, shell, Go, Python, Java, JavaScript and Ruby
 	@hack/deps.sh $@
+	@$(MAKE) --no-print-directory --jobs --output-sync=line lint-rust lint-others
+
+.PHONY: lint-rust
+lint-rust:
 	$(CARGO) fmt --check
 	$(CARGO) clippy --locked --all-targets -- --deny warnings
+	RUSTDOCFLAGS="--deny warnings" $(CARGO) doc --locked --no-deps --quiet --lib --example controller
+
+.PHONY: lint-others
+lint-others:
+	hack/lint.sh
+
+.PHONY: test-features
+test-features: ## run clippy on the Cargo features that users can select alone
 	$(CARGO) clippy --locked --lib --no-default-features --features client -- --deny warnings
 	$(CARGO) clippy --locked --lib --no-default-features --features ledger -- --deny warnings
 	$(CARGO) clippy --locked --bins --no-default-features --features audit -- --deny warnings
-	RUSTDOCFLAGS="--deny warnings" $(CARGO) doc --locked --no-deps --quiet --lib --example controller
-	hack/lint.sh
 
 .PHONY: tools
 tools: ## download or build the control plane, Helm and the test helpers
