@@ -27,6 +27,9 @@ UPGRADE = 15
 COPY = 50
 """After so many steps the copies are renewed that a restore brings back."""
 
+INCONCLUSIVE = ("violated", "false-alarm", "restless", "untried", "campaign-broken")
+"""Findings that do not count as detecting a defect: the product's own reports, and gaps in the run."""
+
 
 def judge(path: Path) -> int:
     """Checks a history, and prints the report."""
@@ -81,8 +84,7 @@ def run(arguments: argparse.Namespace) -> int:
                 world.calm()
                 if arguments.defect:
                     world.write_down()
-                    # That the product finds it by itself, and says so in haste, is no proof of the checker.
-                    if any(finding.rule not in ("violated", "false-alarm", "restless") for finding in check(read(logs / "history.jsonl"))):
+                    if any(finding.rule not in INCONCLUSIVE for finding in check(read(logs / "history.jsonl"))):
                         print(f"{arguments.defect}: found within {step.number} steps")
                         break
             if step.number % COPY == 0:
