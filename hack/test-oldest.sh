@@ -16,14 +16,6 @@ rm -rf "$tools"
 mkdir -p "$tools"
 ln -s "$FENCEDLOCK_TOOLS"/* "$tools/"
 ln -sfn "$FENCEDLOCK_TOOLS/kube-apiserver-oldest" "$tools/kube-apiserver"
-version=$("$tools/kube-apiserver" --version)
-rm "$tools/helm"
-cat > "$tools/helm" << HELM
-#!/usr/bin/env bash
-# Without a cluster Helm takes its own version for the cluster's.
-[ "\$1" != template ] || set -- template --kube-version "${version##* }" "\${@:2}"
-exec "$FENCEDLOCK_TOOLS/helm3" "\$@"
-HELM
-chmod +x "$tools/helm"
-echo "test-oldest: $version, $("$tools/helm" version --short)"
+ln -sfn "$FENCEDLOCK_TOOLS/helm3" "$tools/helm"
+echo "test-oldest: $("$tools/kube-apiserver" --version), $("$tools/helm" version --short)"
 FENCEDLOCK_TEST_TOOLS=$tools cargo test --locked --test cluster -- crd:: guard:: objects:: object_bypasses:: chart:: epochs:: service_account::

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    guard::start_guarded_plane,
+    guard::{has_mutating_policy, start_guarded_plane},
     objects::{ObjectFixture, owner},
     support::requests::{JSON, JSON_PATCH, Requester},
 };
@@ -427,15 +427,21 @@ async fn kubernetes_own_controllers_keep_working() {
         assert_eq!((roll(&a, name, "late").await, roll(&b, name, "z").await), (403, 200));
         until(&format!("deployment/{name}"), &revision(3));
     }
-    // A rollback sends the former fence, but the current one is kept.
+    // A rollback sends the former fence. Only the mutating policy can replace it with the current one.
     let undo = ["rollout", "undo", "-n", namespace.as_str(), "deployment/rolled", "--to-revision=1"];
-    let (is_undone, output) = plane.try_kubectl(&undo, "");
-    assert!(
-        !is_undone && output.contains("epoch 8 of write boundary objects belongs to worker-b"),
-        "{output}"
-    );
-    plane.kubectl(&[&undo[..], &["--as=deployer", "--as-group=system:masters"][..]].concat(), "");
-    until("deployment/rolled", &revision(4));
+    let exempt_undo = [&undo[..], &["--as=deployer", "--as-group=system:masters"][..]].concat();
+    let assert_refused = |args: &[&str], reason: &str| {
+        let (is_undone, output) = plane.try_kubectl(args, "");
+        assert!(!is_undone && output.contains(reason), "{output}");
+    };
+    if has_mutating_policy() {
+        assert_refused(&undo, "epoch 8 of write boundary objects belongs to worker-b");
+        plane.kubectl(&exempt_undo, "");
+        until("deployment/rolled", &revision(4));
+    } else {
+        assert_refused(&undo, "move its fence only up from epoch 8");
+        assert_refused(&exempt_undo, "move its fence only up from epoch 8");
+    }
     until("deployment/rolled", r"jsonpath={.metadata.annotations.fencedlock\.dev/epoch}=8");
 
     // The autoscaler can scale a named target, but a former owner cannot.

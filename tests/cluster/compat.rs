@@ -24,7 +24,7 @@ use crate::{
         Lab,
         lab::{CHART, RunningOperator, admin},
         lease::acquired_at,
-        plane::{ControlPlane, tool},
+        plane::{ControlPlane, minor, tool},
         requests::{JSON, MERGE, Reply, Requester},
     },
 };
@@ -67,10 +67,13 @@ impl RestoredCluster {
             std::process::id()
         ));
         std::fs::create_dir_all(chart.join("templates")).unwrap();
+        // Before Kubernetes 1.36, the release was installed without its mutating policy.
+        let is_served = |object: &&str| minor() >= 36 || !object.contains("\nkind: MutatingAdmissionPolicy");
+        let manifest = stored.text("chart.yaml").split_inclusive("\n---\n").filter(is_served).collect();
         for (file, text) in [
             ("Chart.yaml", "{apiVersion: v2, name: fencedlock, version: 0.0.1}".to_owned()),
             ("values.yaml", stored.text("values.yaml")),
-            ("manifest", stored.text("chart.yaml")),
+            ("manifest", manifest),
             ("templates/all.yaml", "{{ .Files.Get \"manifest\" }}".to_owned()),
         ] {
             std::fs::write(chart.join(file), text).unwrap();

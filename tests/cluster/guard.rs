@@ -1,19 +1,16 @@
 //! Admission tests of the chart's Kubernetes object guard, with tokens bound to real pods. The tests send the
 //! operator's requests themselves.
 
-use std::{
-    process::Command,
-    sync::{
-        LazyLock,
-        atomic::{AtomicU32, Ordering},
-    },
+use std::sync::{
+    LazyLock,
+    atomic::{AtomicU32, Ordering},
 };
 
 use crate::{
     common::eventually,
     support::{
-        lab::admin,
-        plane::{ControlPlane, tool},
+        lab::{CHART, admin, helm},
+        plane::ControlPlane,
         requests::{APPLY, JSON, JSON_PATCH, Reply, Requester, STRATEGIC},
     },
 };
@@ -34,12 +31,9 @@ pub fn start_guarded_plane(name: &str) -> ControlPlane {
 
 /// The policies as the chart renders them.
 pub fn policies() -> String {
-    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
-    let output = Command::new(tool("helm"))
-        .args(["template", "fencedlock", chart, "--namespace", "fencedlock", "--set", "guard.named=true"])
-        .args(["--show-only", "templates/guard.yaml", "--show-only", "templates/serviceaccount.yaml"])
-        .output()
-        .unwrap();
+    let release = ["template", "fencedlock", CHART, "--namespace", "fencedlock", "--set", "guard.named=true"];
+    let templates = ["--show-only=templates/guard.yaml", "--show-only=templates/serviceaccount.yaml"];
+    let output = helm(&[&release[..], &templates].concat());
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }

@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     lease::LeaseClient,
-    plane::{ControlPlane, tool},
+    plane::{ControlPlane, minor, tool},
     proxy::Proxy,
 };
 
@@ -77,9 +77,16 @@ impl Drop for RunningOperator {
 /// The path of the Helm chart.
 pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
 
-/// Runs Helm.
+/// Runs Helm. Templates are rendered for the Kubernetes version under test, unless `args` names another.
 pub fn helm(args: &[&str]) -> Output {
-    Command::new(tool("helm")).args(args).output().unwrap()
+    let mut command = Command::new(tool("helm"));
+    match args {
+        ["template", rest @ ..] => {
+            command.arg("template").arg(format!("--kube-version=1.{}.0", minor())).args(rest)
+        }
+        _ => command.args(args),
+    };
+    command.output().unwrap()
 }
 
 /// Creates an admin client for a control plane.
