@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from campaign.checker import check
-from campaign.defects import FAULT_OF, LOCK_OF, PROGRAM, WORLD
+from campaign.defects import FAULT_OF, LOCK_OF, NEEDS_OPEN_WRITE, PROGRAM, WORLD
 from campaign.history import History, read
 from campaign.report import figures, tell
 from campaign.schedule import CONTROLLER_LOCK, OPTIONAL_LOCKS, OWNERS, schedule
@@ -72,6 +72,8 @@ def run(arguments: argparse.Namespace) -> int:
         for step in schedule(arguments.seed, arguments.steps, arguments.all):
             if arguments.defect in FAULT_OF and step.number % 10 == 0:
                 step = replace(step, extra=FAULT_OF[arguments.defect], one=1)
+            if arguments.defect in NEEDS_OPEN_WRITE and step.number % 25 == 1:
+                step = replace(step, fault="steal", extra="steal-all", lasts=2, pause=2.0)
             if world.release is not world.present and step.fault not in OWNERS:
                 step = replace(step, fault="steal")
             if arguments.upgrade_from and step.number == UPGRADE:

@@ -63,6 +63,9 @@ FAULT_OF = {
 }
 """The extra fault that reveals a defect. Its run has that fault in every tenth step, and no controller."""
 
+NEEDS_OPEN_WRITE = ("guard-without-lock", "activation-without-lock")
+"""Defects that show only if a takeover completes during one write. Other faults usually delay it for longer, so their run has undisturbed takeovers."""
+
 
 def spoil(program: Path, defect: str, folder: Path) -> Path:
     """A copy of the program with a defect."""
