@@ -10,7 +10,6 @@ mod restore;
 
 use std::{
     net::SocketAddr,
-    process::Command,
     sync::{
         LazyLock,
         atomic::{AtomicU32, Ordering},
@@ -23,9 +22,9 @@ use crate::{
     guard::{disable_guard, has_mutating_policy, policies, start_guarded_plane},
     support::{
         Lab,
-        lab::{RunningOperator, condition_of},
+        lab::{CHART, RunningOperator, condition_of, helm},
         lease::acquired_at,
-        plane::{ControlPlane, tool},
+        plane::ControlPlane,
         proxy::Proxy,
         requests::{JSON, Requester},
     },
@@ -82,20 +81,9 @@ impl ObjectFixture {
     async fn without_permissions(plane: &'static ControlPlane) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let lab = Lab::on(plane).await;
-        let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
-        let output = Command::new(tool("helm"))
-            .args([
-                "template",
-                "fencedlock",
-                chart,
-                "--namespace",
-                "fencedlock",
-                "--set",
-                &format!("namespaces={{{}}}", lab.namespace),
-            ])
-            .args(["--show-only", "templates/rbac.yaml"])
-            .output()
-            .unwrap();
+        let release = ["template", "fencedlock", CHART, "--namespace", "fencedlock"];
+        let namespaces = format!("--set=namespaces={{{}}}", lab.namespace);
+        let output = helm(&[&release[..], &[&namespaces, "--show-only=templates/rbac.yaml"]].concat());
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         {
             // Some objects are shared by all tests, and concurrent applies would race to create them.
