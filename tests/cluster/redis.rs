@@ -105,8 +105,10 @@ async fn a_drill_with_real_workers_shows_the_refusal() {
     let _operator = lab.operator_with_defaults().await;
     lab.declare_redis_lock(&server, "Enforce", BoundaryVerdict::Proven).await;
     lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
-    let script =
-        "while redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; do sleep 0.05; done; exit 7";
+    // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
+    // logs in again, and the server counts only refused logins.
+    let script = "write() { redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x 1; }
+        while write || write; do sleep 0.05; done; exit 7";
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["drill", "a", "--namespace", &lab.namespace, "--output", "json"])
         .args(["--real", "--work", "6s", "--lease-duration", "10s", "--", "sh", "-c", script])
