@@ -65,7 +65,8 @@ def change_schemas(world: World, step: Step) -> None:
 def swap_table(world: World, step: Step) -> None:
     """Replaces a guarded table with a copy, which has no trigger.
 
-    The operator must add the trigger by itself, at the latest before the next owner starts. The writes until then are recorded as `unguarded`.
+    The operator must add the trigger by itself, at the latest in the next takeover that begins after the swap. The writes until then are
+    recorded as `unguarded`.
     """
     lock, table, boundary = step.lock, f"writes_{step.lock}", f"pg-{step.lock}"
     world.faults.end()

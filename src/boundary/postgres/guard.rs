@@ -320,8 +320,8 @@ impl InstalledGuard {
             && (self.has_keys() || self.body_contains("guard", &template.names.plain("let_in")))
     }
 
-    /// The tables that lack the guard, and must get it before the next owner starts. Triggers that only predate
-    /// a change of the declaration still refuse former owners, and are left to the examination.
+    /// The tables that lack the guard, which an activation must add first. Triggers that only predate a
+    /// change of the declaration still refuse former owners, and are left to the examination.
     pub(super) fn unguarded_tables(
         &self,
         template: &GuardTemplate,

@@ -1,4 +1,4 @@
-//! Reads and moves the fence of a managed guard, and repairs the guard before the next owner starts.
+//! Reads and moves the fence of a managed guard. An activation first repairs an incomplete guard.
 
 use super::backend::{Postgres, install_error};
 use crate::{
