@@ -17,6 +17,7 @@ use axum::{
     body::{Body, Bytes},
     http::{Method, Request, Response, StatusCode, header::CONTENT_TYPE},
 };
+use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use kube::ResourceExt;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -150,6 +151,10 @@ impl MockApiServer {
             let response = Response::builder().status(status).header(CONTENT_TYPE, "application/json");
             response.body(body).unwrap()
         };
+        // A POST, but it only asks for the operator's user name.
+        if request.uri().path().ends_with("/selfsubjectreviews") {
+            return reply(StatusCode::CREATED, text(&SelfSubjectReview::default()).into());
+        }
         if request.method() != Method::GET {
             self.writes.fetch_add(1, Ordering::Relaxed);
             return reply(StatusCode::FORBIDDEN, Body::empty());
