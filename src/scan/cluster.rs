@@ -14,8 +14,8 @@ use k8s_openapi::api::{
     core::v1::{ConfigMap, Namespace, Pod},
 };
 use kube::{
-    Api, Client, Resource, ResourceExt,
-    api::{ApiResource, DynamicObject, ListParams},
+    Api, Client, Resource,
+    api::{ApiResource, DynamicObject, ListParams, ObjectList},
     client::Body,
     core::GroupVersionKind,
 };
@@ -117,26 +117,41 @@ impl ClusterReader {
 
     /// Lists all objects to audit. Reports progress to `bar`, and clears it at the end.
     pub(crate) async fn list_all(&mut self, bar: &ProgressBar) -> Result<Vec<AuditItem>, ScanError> {
-        // Two lists at once, so that the API server encodes one page while this process parses another.
-        let (mut second, hidden) = (self.fresh(), ProgressBar::hidden());
-        let (locks, boundaries) =
-            futures::join!(self.list::<FencedLock>(bar), second.list::<WriteBoundary>(&hidden));
+        // Three lists at once, so that the API server encodes one page while this process parses another.
+        let (mut second, mut third, hidden) = (self.fresh(), self.fresh(), ProgressBar::hidden());
+        let (locks, boundaries, leases) = futures::join!(
+            self.list::<FencedLock>(bar),
+            second.list::<WriteBoundary>(&hidden),
+            third.list::<Lease>(&hidden)
+        );
         let mut all = locks?;
         all.extend(boundaries?);
-        self.notes.append(&mut second.notes);
-        all.extend(self.list_inventory(bar).await?);
+        self.notes.extend(second.notes.into_iter().chain(third.notes));
+        all.extend(self.complete_inventory(leases?, bar).await?);
         bar.finish_and_clear();
         Ok(all)
     }
 
     /// Lists the objects that can reveal undeclared locks: Leases, ConfigMaps and workloads.
     pub(crate) async fn list_inventory(&mut self, bar: &ProgressBar) -> Result<Vec<AuditItem>, ScanError> {
-        let mut all = self.list::<Lease>(bar).await?;
+        let leases = self.list::<Lease>(bar).await?;
+        self.complete_inventory(leases, bar).await
+    }
+
+    /// Adds the other kinds to the Leases, and finds the workloads that hold undeclared locks.
+    async fn complete_inventory(
+        &mut self,
+        mut all: Vec<AuditItem>,
+        bar: &ProgressBar,
+    ) -> Result<Vec<AuditItem>, ScanError> {
         all.extend(self.list::<ConfigMap>(bar).await?);
         all.extend(self.list::<Deployment>(bar).await?);
         all.extend(self.list::<StatefulSet>(bar).await?);
         all.extend(self.list::<DaemonSet>(bar).await?);
         all.extend(self.list::<CronJob>(bar).await?);
+        stream::iter(&mut all)
+            .for_each_concurrent(MAX_CONCURRENT_REQUESTS, |item| self.resolve_owner(item))
+            .await;
         Ok(all)
     }
 
@@ -166,11 +181,9 @@ impl ClusterReader {
         bar.set_message(plural.to_string());
         bar.set_position(0);
         let mut all = Vec::new();
-        let mut unowned = Vec::new();
-        let api = self.api::<K>();
         let mut pages = ListParams::default().limit(PAGE_SIZE);
         loop {
-            let page = match api.list(&pages).await {
+            let page = match self.page::<K>(&pages).await {
                 Ok(page) => page,
                 // Workloads and ConfigMaps are optional: they reveal locks other than Leases. Without access
                 // to them, the audit still covers Leases. Every cluster serves Leases, so a 404 for those
@@ -191,30 +204,33 @@ impl ClusterReader {
             for object in page.items {
                 if let Some(item) = self.extract::<K>(object) {
                     self.record_declaration(&item);
-                    // Resolve owners after the last page, because the continue token could expire meanwhile.
-                    match item {
-                        AuditItem::Fact(fact) if self.is_unowned(&fact) => unowned.push(fact),
-                        item => all.push(item),
-                    }
+                    all.push(item);
                 }
                 bar.inc(1);
             }
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => pages = pages.continue_token(&token),
-                None => break,
+                None => return Ok(all),
             }
         }
-        let mut owned =
-            stream::iter(unowned).map(|fact| self.with_owner(fact)).buffered(MAX_CONCURRENT_REQUESTS);
-        while let Some(fact) = owned.next().await {
-            all.push(AuditItem::Fact(fact));
-        }
-        Ok(all)
+    }
+
+    /// Requests one page as plain JSON, the form that the audit reads.
+    async fn page<K: Resource<DynamicType = ()>>(
+        &self,
+        params: &ListParams,
+    ) -> kube::Result<ObjectList<Value>> {
+        let request = kube::core::Request::new(self.api::<K>().resource_url()).list(params);
+        self.client.request(request.map_err(kube::Error::BuildRequest)?).await
     }
 
     /// Extracts the data that the audit needs from an object of kind `K`.
-    pub(crate) fn extract<K: Resource<DynamicType = ()>>(&self, object: DynamicObject) -> Option<AuditItem> {
-        read::extract(&with_type_meta::<K>(object), &self.place, &"".into())
+    pub(crate) fn extract<K: Resource<DynamicType = ()>>(&self, mut object: Value) -> Option<AuditItem> {
+        // List items omit these fields.
+        let fields = object.as_object_mut()?;
+        fields.insert("apiVersion".into(), K::api_version(&()).into());
+        fields.insert("kind".into(), K::kind(&()).into());
+        read::extract(&object, &self.place, &"".into())
     }
 
     /// Fails if the namespace does not exist, because auditing it would report no findings.
@@ -228,28 +244,19 @@ impl ClusterReader {
         }
     }
 
-    /// Whether the fact is an undeclared Lease whose workload can only be identified through the holder's
-    /// pod.
-    fn is_unowned(&self, fact: &InventoryFact) -> bool {
-        let InventoryFact::Lease(lease) = fact else { return false };
-        lease.owner.is_none()
+    /// Resolves an undeclared Lease's workload from the pod that holds it. Best effort: the owner stays
+    /// unknown without permission to read pods.
+    async fn resolve_owner(&self, item: &mut AuditItem) {
+        if let AuditItem::Fact(fact) = item
+            && let InventoryFact::Lease(lease) = fact.as_mut()
+            && lease.owner.is_none()
             && !lease.pod().is_empty()
             && !self.declared.has_lease(&lease.id().namespace, &lease.id().name)
-    }
-
-    /// Resolves a Lease's workload from the pod that holds it. Best effort: the owner stays unknown without
-    /// permission to read pods.
-    async fn with_owner(&self, mut fact: Box<InventoryFact>) -> Box<InventoryFact> {
-        if let InventoryFact::Lease(lease) = fact.as_mut() {
+        {
             let pods: Api<Pod> = Api::namespaced(self.client.clone(), &lease.id().namespace);
-            lease.owner = pods
-                .get_metadata_opt(lease.pod())
-                .await
-                .ok()
-                .flatten()
-                .and_then(|pod| workload(&pod.metadata));
+            let pod = pods.get_metadata_opt(lease.pod()).await.ok().flatten();
+            lease.owner = pod.and_then(|pod| workload(&pod.metadata));
         }
-        fact
     }
 
     /// Formats the error of a failed list of `K`, with a suggested fix.
@@ -280,16 +287,4 @@ impl ClusterReader {
 /// Whether the audit requires kind `K`: FencedLock, WriteBoundary or Lease.
 fn is_required<K: Resource<DynamicType = ()>>() -> bool {
     K::group(&()) == crate::api::GROUP || K::group(&()) == Lease::group(&())
-}
-
-/// Converts a list item to JSON and adds `apiVersion` and `kind`, which list items omit.
-fn with_type_meta<K: Resource<DynamicType = ()>>(mut object: DynamicObject) -> Value {
-    object.managed_fields_mut().clear();
-    let mut value = object.data;
-    if let Some(fields) = value.as_object_mut() {
-        fields.insert("metadata".into(), serde_json::to_value(object.metadata).unwrap_or_default());
-        fields.insert("apiVersion".into(), K::api_version(&()).into());
-        fields.insert("kind".into(), K::kind(&()).into());
-    }
-    value
 }

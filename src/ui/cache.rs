@@ -187,7 +187,7 @@ impl ClusterCache {
         &self,
         object: DynamicObject,
     ) -> Option<(ObjectId, Arc<AuditItem>)> {
-        let entry = self.reader.extract::<K>(object)?;
+        let entry = self.reader.extract::<K>(serde_json::to_value(object).ok()?)?;
         Some((id(&entry)?.clone(), Arc::new(entry)))
     }
 

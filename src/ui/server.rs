@@ -45,6 +45,11 @@ impl UiServer {
         Self { authenticator, cache, on_login, evaluated: Mutex::default() }
     }
 
+    /// Computes the assessment for the first page. A failure recurs at the first request, which reports it.
+    pub(crate) async fn prepare(&self) {
+        drop(self.assessment().await);
+    }
+
     /// Serves requests indefinitely.
     pub(crate) async fn serve(self, listener: TcpListener) -> io::Result<()> {
         axum::serve(listener, self.router()).await
