@@ -115,7 +115,7 @@ test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
 	@hack/test-oldest.sh
 
 .PHONY: test-all
-test-all: ## run every suite, including those that CI leaves out: 90 minutes more
+test-all: ## run every suite, including those that CI leaves out; takes hours
 	@hack/run-suites.sh $(SUITES) $(SLOW_SUITES)
 
 .PHONY: e2e

@@ -21,7 +21,10 @@ if [ "$machine" != "$(uname -m)" ]; then
 fi
 
 program=target/image/$target/release/fencedlock
-[ -e "$program" ] || echo "program: building the static binary for $machine, which takes a few minutes the first time" >&2
+[ -e "$program" ] || echo "program: building the static binary for $machine, which takes about 25 minutes on two cores" >&2
+# Much of the operator's memory is pages of its binary, and whole-program optimisation saves a sixth of them. Other release builds
+# stay faster without it.
+export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-fat} CARGO_PROFILE_RELEASE_CODEGEN_UNITS=${CARGO_PROFILE_RELEASE_CODEGEN_UNITS:-1}
 # A target of its own keeps proc macros dynamic and the other builds' artefacts in place. No path of this machine gets into it.
 home=${CARGO_HOME:-$HOME/.cargo}
 RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$PWD=/fencedlock --remap-path-prefix=$home=/cargo" \
