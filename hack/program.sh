@@ -23,7 +23,7 @@ fi
 program=target/image/$target/release/fencedlock
 [ -e "$program" ] || echo "program: building the static binary for $machine, which takes about 25 minutes on two cores" >&2
 # Much of the operator's memory is pages of its binary, and whole-program optimisation saves a sixth of them. Other release builds
-# stay faster without it.
+# omit it, because it compiles slowly. The environment takes precedence, so that e2e.sh can turn it off.
 export CARGO_PROFILE_RELEASE_LTO=${CARGO_PROFILE_RELEASE_LTO:-fat} CARGO_PROFILE_RELEASE_CODEGEN_UNITS=${CARGO_PROFILE_RELEASE_CODEGEN_UNITS:-1}
 # A target of its own keeps proc macros dynamic and the other builds' artefacts in place. No path of this machine gets into it.
 home=${CARGO_HOME:-$HOME/.cargo}
