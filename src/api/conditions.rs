@@ -28,6 +28,10 @@ pub mod lock {
     pub const EPOCH_MONOTONIC: &str = "EpochMonotonic";
     /// The holder identity denotes a single run of one process.
     pub const OWNER_UNIQUE: &str = "OwnerUnique";
+    /// Every database and Redis server of the lock answers the operator. Set only if the lock has one.
+    pub const REACHABLE: &str = "Reachable";
+    /// The holder renews its Lease. Set only while the Lease has a holder.
+    pub const LEASE_RENEWED: &str = "LeaseRenewed";
     /// Only with `rollout: Block`: the finding has held for 60 s.
     pub const STALLED: &str = "Stalled";
 }
@@ -51,6 +55,11 @@ pub mod boundary {
     /// The ledger of an external receiver has no operation whose outcome was unknown for too long. Only where
     /// one is declared.
     pub const RECONCILED: &str = "Reconciled";
+    /// The store answers the operator. Set only for databases and Redis servers.
+    pub const REACHABLE: &str = "Reachable";
+    /// Set only when false: the operator cannot terminate an owner that stalls in a transaction, so that owner
+    /// delays its successor. The verdict does not depend on it.
+    pub const CAN_TERMINATE_OWNER: &str = "CanTerminateOwner";
 }
 
 /// Reason strings, shared by statuses, Events and the audit's output.
@@ -238,6 +247,22 @@ pub mod reason {
         FLOOR_NOT_APPLIED = "FloorNotApplied";
         /// A boundary is proven, but some stale writes pass in ordinary operation.
         PARTLY_FENCED = "PartlyFenced";
+        /// The store answers the operator.
+        STORE_ANSWERS = "StoreAnswers";
+        /// The store does not answer the operator.
+        STORE_UNREACHABLE = "StoreUnreachable";
+        /// The holder renews its Lease.
+        RENEWING = "Renewing";
+        /// The holder has not renewed its Lease within the Lease's duration.
+        RENEWALS_STOPPED = "RenewalsStopped";
+        /// The guard has seen no valid claim for longer than `spec.expectClaimsEvery`.
+        CLAIMS_STOPPED = "ClaimsStopped";
+        /// The operator lacks a privilege or a server setting that it needs to terminate a stalled owner.
+        TERMINATION_UNAVAILABLE = "TerminationUnavailable";
+        /// The operator stopped because its installation is being deleted, and withdrew the verdict.
+        OPERATOR_UNINSTALLED = "OperatorUninstalled";
+        /// The admission policy that guards the boundary is no longer in force.
+        GUARD_NOT_IN_FORCE = "GuardNotInForce";
     }
 }
 

@@ -109,6 +109,10 @@ pub enum Change {
 /// Callback for changes that a backend detects.
 pub type ChangeCallback = Arc<dyn Fn(Change) + Send + Sync>;
 
+/// Callback for the result of each poll of a store: `Ok` if the store answered, even with a refusal, and
+/// otherwise the timeout or the connection error.
+pub type PollCallback = Arc<dyn Fn(Result<(), BackendError>) + Send + Sync>;
+
 /// Whether an examination may wait for other work in its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -164,6 +168,16 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// notifications; the next examination then detects the changes.
     fn follow(&self, _on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
         None
+    }
+
+    /// Reports changes like [`Backend::follow`], and also the result of each poll. The operator calls this
+    /// method. A store outside the cluster is polled at least every 10 s, with a timeout of at most 8 s.
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        _on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        self.follow(on_change)
     }
 }
 

@@ -33,8 +33,8 @@ mod write_access;
 pub use crate::api::kinds::is_built_in;
 pub(crate) use access::Connector;
 pub use backend::{
-    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, QueuedReport,
-    Urgency,
+    Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, PollCallback,
+    QueuedReport, Urgency,
 };
 pub use built_in::BuiltInBackends;
 pub use error::BackendError;

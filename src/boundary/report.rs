@@ -1,5 +1,6 @@
 //! The complete result of examining a boundary, as the operator receives it.
 
+use k8s_openapi::jiff::Timestamp;
 use thiserror::Error;
 
 use super::{
@@ -26,6 +27,12 @@ pub struct Report {
     pub images: Vec<String>,
     /// The fences per key, if the database issues the lock's epochs.
     pub keys: Option<KeyFences>,
+    /// When the guard last admitted a write with a valid claim, by the operator's clock. It may be up to a
+    /// minute too early. `None` if the guard has recorded no such write, or does not record them.
+    pub last_claim_at: Option<Timestamp>,
+    /// Why the operator cannot terminate an owner that stalls in a transaction, and the remedy. Such an owner
+    /// delays its successor, but no stale write lands.
+    pub cannot_terminate: Option<String>,
 }
 
 impl From<Examination> for Report {
@@ -37,6 +44,8 @@ impl From<Examination> for Report {
             unproven_reason: None,
             images: Vec::new(),
             keys: None,
+            last_claim_at: None,
+            cannot_terminate: None,
         }
     }
 }
