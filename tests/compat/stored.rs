@@ -21,7 +21,7 @@ pub fn versions() -> Vec<StoredVersion> {
         .unwrap()
         .map(|entry| entry.unwrap().path());
     let stored = all
-        .filter(|path| path.is_dir())
+        .filter(|path| path.join("locks.yaml").exists())
         .map(|dir| StoredVersion { version: dir.file_name().unwrap().to_str().unwrap().to_owned(), dir });
     let versions: Vec<_> = stored.collect();
     assert!(!versions.is_empty(), "tests/compat has no version");
@@ -30,10 +30,9 @@ pub fn versions() -> Vec<StoredVersion> {
 
 /// The stored version of a commit.
 pub fn version(commit: &str) -> StoredVersion {
-    versions()
-        .into_iter()
-        .find(|stored| stored.version == commit)
-        .unwrap_or_else(|| panic!("{commit} is not stored"))
+    let dir = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat")).join(commit);
+    assert!(dir.is_dir(), "{commit} is not stored");
+    StoredVersion { version: commit.to_owned(), dir }
 }
 
 impl StoredVersion {
