@@ -27,6 +27,7 @@ mod guard;
 mod installation;
 mod ledger;
 mod manual;
+mod polls;
 mod race;
 mod recovery;
 mod replication;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use fencedlock::boundary::{
+    Backend,
     Change::{Guard, Unfenced},
     redis::{OPERATOR, Redis},
 };
@@ -12,7 +13,7 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::common::eventually;
+use crate::common::{eventually, proxy::Proxy};
 use crate::support::{
     Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
 };
@@ -202,4 +203,25 @@ async fn simultaneous_takeovers_and_examinations_do_not_disturb_each_other() {
     let saved = std::fs::read_to_string(server.dir.join("users.acl")).unwrap();
     let owners: Vec<_> = saved.split(' ').filter(|word| word.starts_with("fl.")).collect();
     assert_eq!(owners, (0..8).map(|i| format!("fl.team.{i}.8")).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn a_server_that_refuses_connections_or_hangs_is_reported_until_it_answers() {
+    let case = async |password: &str, fail: fn(&Proxy, bool)| {
+        let server = Server::new();
+        let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
+        let url = format!("redis://fencedlock:{password}@{}", proxy.address);
+        let (sender, mut results) = tokio::sync::mpsc::unbounded_channel();
+        let on_poll = Arc::new(move |result| _ = sender.send(result));
+        let boundary = fleet_boundary(&Arc::default(), &url, "team", "a");
+        let mut task = tokio::task::JoinSet::new();
+        task.spawn(boundary.follow_with_polls(Arc::new(drop), on_poll).unwrap());
+        for is_answered in [true, false, true] {
+            fail(&proxy, !is_answered);
+            let wait = async { while results.recv().await.unwrap().is_ok() != is_answered {} };
+            tokio::time::timeout(crate::support::TIMEOUT, wait).await.expect("a poll with that result");
+        }
+    };
+    // A rejected login is an answer.
+    tokio::join!(case("op", Proxy::refuse), case("op", Proxy::hold), case("wrong", Proxy::refuse));
 }

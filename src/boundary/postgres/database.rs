@@ -25,7 +25,7 @@ use super::{
 use crate::{
     boundary::{
         access::Connector,
-        backend::{ChangeCallback, Urgency},
+        backend::{ChangeCallback, PollCallback, Urgency},
         error::BackendError,
         proof::{OtherGuard, ProbeResults},
         recent::RecentReads,
@@ -257,8 +257,9 @@ impl Database {
         self: &Arc<Self>,
         subject: PolledBoundary,
         on_change: ChangeCallback,
+        on_poll: PollCallback,
     ) -> BoxFuture<'static, ()> {
-        let member = self.poller.add(subject, on_change);
+        let member = self.poller.add(subject, on_change, on_poll);
         let database = Arc::clone(self);
         async move { database.poller.run(member, &database.pool, &database.access).await }.boxed()
     }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::boundary::{
     access::Connector,
-    backend::{Change, ChangeCallback},
+    backend::{Change, ChangeCallback, PollCallback},
     error::BackendError,
     report::ExamineError,
 };
@@ -53,6 +53,7 @@ pub(super) struct Poller {
 pub(super) struct Member {
     subject: PolledBoundary,
     on_change: ChangeCallback,
+    on_poll: PollCallback,
     state: Mutex<MemberState>,
 }
 
@@ -67,9 +68,14 @@ struct MemberState {
 }
 
 impl Poller {
-    pub(super) fn add(&self, subject: PolledBoundary, on_change: ChangeCallback) -> Arc<Member> {
+    pub(super) fn add(
+        &self,
+        subject: PolledBoundary,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Arc<Member> {
         let name = subject.template.names.boundary.clone();
-        let member = Arc::new(Member { subject, on_change, state: Mutex::default() });
+        let member = Arc::new(Member { subject, on_change, on_poll, state: Mutex::default() });
         self.members.lock().insert(name, Arc::downgrade(&member));
         self.joined.notify_one();
         member
@@ -95,7 +101,7 @@ impl Poller {
                 members.retain(|member| !member.state.lock().was_tried);
             }
             pool.keep_one(keeps_session);
-            checker.check(members, is_due).await;
+            checker.check(&members, is_due).await;
             checker.session.take_if(|_| !keeps_session);
             is_due = tokio::select! {
                 biased;
@@ -139,38 +145,60 @@ struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// Checks the members. An unavailable server is no evidence about their guards.
-    async fn check(&mut self, members: Vec<Arc<Member>>, are_all: bool) -> Option<()> {
+    /// Checks the members, and tells each whether the server answered. An unavailable server is no evidence about
+    /// their guards.
+    async fn check(&mut self, members: &[Arc<Member>], are_all: bool) {
         let queries: Vec<_> = members.iter().map(|member| member.begin_check()).collect();
         let hash = self.hasher.hash_one(&queries);
         if are_all && std::mem::replace(&mut self.queries, hash) != hash {
             self.session = None;
         }
-        members.first()?;
-        let session = match timeout(TIMEOUT, self.connect()).await.ok()? {
+        if members.is_empty() {
+            return;
+        }
+        let mut unchecked = members;
+        if let Err(error) = self.check_each(&mut unchecked, &queries).await {
+            for member in unchecked {
+                (member.on_poll)(Err(error.clone()));
+            }
+        }
+    }
+
+    /// Removes each member from `unchecked` once it is checked. Fails if the server stops answering.
+    async fn check_each(
+        &mut self,
+        unchecked: &mut &[Arc<Member>],
+        queries: &[Option<MarkerQuery>],
+    ) -> Result<(), BackendError> {
+        let timed_out = |_| BackendError::TimedOut(TIMEOUT);
+        let session = match timeout(TIMEOUT, self.connect()).await.map_err(timed_out)? {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
-                for member in &members {
+                for member in *unchecked {
                     member.report(Snapshot::failed(&error), None);
+                    (member.on_poll)(Ok(()));
                 }
-                return None;
+                return Ok(());
             }
-            Err(ExamineError::Inconclusive(_)) => return None,
+            Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
-        let markers = markers::read(&session, &queries, TIMEOUT).await.ok()?;
-        for (member, marker) in members.iter().zip(markers) {
+        let markers = markers::read(&session, queries, TIMEOUT).await.map_err(timed_out)?;
+        for (member, marker) in unchecked.iter().zip(markers) {
             let snapshot = match member.unchanged(marker.as_ref()) {
-                Some(snapshot) => snapshot,
-                None => match timeout(TIMEOUT, member.subject.read(&session)).await.ok()? {
-                    Ok(snapshot) => snapshot,
-                    Err(error) if is_transient(&error) => continue,
-                    Err(error) => Snapshot::failed(&error),
-                },
+                Some(snapshot) => Ok(snapshot),
+                None => timeout(TIMEOUT, member.subject.read(&session)).await.map_err(timed_out)?,
             };
-            member.report(snapshot, marker);
+            match snapshot {
+                Ok(snapshot) => member.report(snapshot, marker),
+                Err(error @ BackendError::Unreachable(_)) => return Err(error),
+                Err(error) if is_transient(&error) => {}
+                Err(error) => member.report(Snapshot::failed(&error), marker),
+            }
+            (member.on_poll)(Ok(()));
+            *unchecked = &unchecked[1..];
         }
         self.session = Some(session);
-        Some(())
+        Ok(())
     }
 
     async fn connect(&mut self) -> Result<Session, ExamineError> {

@@ -21,7 +21,7 @@ use crate::{
     api::{ConnectionSpec, GuardMode, RedisBoundary},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback},
         error::BackendError,
         fence::{Activation, Fence, Owner},
         proof::Examination,
@@ -375,8 +375,16 @@ impl Backend for Redis {
         })
     }
 
-    /// Polls the server, which may admit no owner after a restart or promotion until the next activation.
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(self.clone().poll_forever(on_change).boxed())
+        self.follow_with_polls(on_change, Arc::new(drop))
+    }
+
+    /// Polls the server, which may admit no owner after a restart or promotion until the next activation.
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(self.clone().poll_forever(on_change, on_poll).boxed())
     }
 }

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     api::GuardMode,
-    boundary::backend::{Change, ChangeCallback},
+    boundary::backend::{Change, ChangeCallback, PollCallback},
 };
 
 /// The bounds of the backoff between two attempts to connect.
@@ -60,7 +60,7 @@ impl Redis {
     }
 
     /// Polls until the future is dropped, and reconnects as needed.
-    pub(super) async fn poll_forever(self, on_change: ChangeCallback) {
+    pub(super) async fn poll_forever(self, on_change: ChangeCallback, on_poll: PollCallback) {
         let policy = ExponentialBuilder::new()
             .with_min_delay(MIN_BACKOFF)
             .with_max_delay(MAX_BACKOFF)
@@ -71,7 +71,10 @@ impl Redis {
         self.polled.forget();
         loop {
             let started = Instant::now();
-            let result = self.poll_primary(&mut last, &on_change).await;
+            let result = self.poll_primary(&mut last, &on_change, &on_poll).await;
+            if let Err(error) = &result {
+                on_poll(if error.voids_proof() { Ok(()) } else { Err(error.to_backend()) });
+            }
             let was_outdated = result.is_ok() && self.polled.is_unknown();
             if result.is_err_and(|error| error.voids_proof()) && self.polled.update(ProofBasis::default()) {
                 // The examination meets the same refusal and voids the proof. The next successful poll
@@ -91,6 +94,7 @@ impl Redis {
         &self,
         last: &mut LastPoll,
         on_change: &ChangeCallback,
+        on_poll: &PollCallback,
     ) -> Result<(), RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         let mut snapshot = snapshot::read_one(&primary.server, &mut session, &primary.names).await?;
@@ -99,6 +103,7 @@ impl Redis {
         let subscription = poll.join(&primary.server, session, &primary.names);
         let mut reported = None;
         loop {
+            on_poll(Ok(()));
             if self.needs_examination(&primary, &snapshot, last).await {
                 on_change(Change::Guard);
             }

@@ -15,7 +15,9 @@ use crate::{
     api::{ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch},
     boundary::{
         access::ConnectionSource,
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, QueuedReport, Urgency},
+        backend::{
+            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+        },
         error::BackendError,
         fence::{Activation, Owner},
         postgres::{
@@ -321,6 +323,14 @@ impl Backend for Conditional {
     }
 
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(self.database.follow(self.polled(), on_change))
+        self.follow_with_polls(on_change, Arc::new(drop))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(self.database.follow(self.polled(), on_change, on_poll))
     }
 }

@@ -8,7 +8,9 @@ use crate::{
     api::{Contract, GuardMode, PostgresBoundary, ShortDuration, WritesPerEpoch},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, QueuedReport, Urgency},
+        backend::{
+            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+        },
         blocked::BlockedActivations,
         error::BackendError,
         fence::{Activation, Owner},
@@ -257,6 +259,14 @@ impl Backend for Postgres {
     }
 
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(self.database.follow(self.polled(), on_change))
+        self.follow_with_polls(on_change, Arc::new(drop))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(self.database.follow(self.polled(), on_change, on_poll))
     }
 }
