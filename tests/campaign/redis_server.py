@@ -22,7 +22,8 @@ class RedisServer:
         self.disk = Disk(folder, 100)
         self._data.mkdir()
         users = [line.removeprefix("ACL SETUSER ").replace("PASSWORD", OPERATOR_PASSWORD) for line in operator if line.startswith("ACL SETUSER ")]
-        users += [*others, "adm on >adm ~* &* +@all", "default on nopass resetchannels -@all +ping +@connection"]
+        # Redis replays the append-only file as `default`, which therefore keeps its permissions.
+        users += [*others, "adm on >adm ~* &* +@all", "default off nopass ~* &* +@all"]
         (self._data / "users.acl").write_text("".join(f"user {user.replace(' reset ', ' ')}\n" for user in users))
         self.start()
 
