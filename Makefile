@@ -10,7 +10,7 @@ help: ## list the commands
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
 SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-redis test-clients test-cluster test-controllers test-demo test-campaign e2e
-SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-dist
+SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
 # Runs a benchmark with the static binary that the image ships.
@@ -197,9 +197,21 @@ test-campaign-all: ## the same, with every kind of lock and fault
 test-campaign-upgrade: ## inject faults during an upgrade from each earlier release
 	@hack/deps.sh $@
 	$(BUILD)
-	for commit in 3840fec 76ee653; do \
+	for commit in 3840fec 76ee653 5c6c9cb; do \
 	  older=$$(hack/older-release.sh $$commit) && hack/campaign.sh --seed 21 --steps 100 --upgrade-from "$$older" || exit; \
 	done
+
+CAMPAIGN_MYSQL := hack/campaign.sh --locks f,i --faults steal,steal,steal,forget-mysql --steps 7
+CAMPAIGN_CONTROLLER := hack/campaign.sh --locks d --faults foreign-holder,restart-unseen --steps 2
+.PHONY: test-campaign-detection
+test-campaign-detection: ## check that fault injection finds the known faults of release 5c6c9cb, and none in this code
+	@hack/deps.sh $@
+	$(BUILD)
+	older=$$(hack/older-release.sh 5c6c9cb) && \
+	  $(CAMPAIGN_MYSQL) --release "$$older" --expect f:update-lost i:update-lost i:false-green i:epoch-repeated && \
+	  $(CAMPAIGN_CONTROLLER) --release "$$older" --expect d:still-admitted d:kept-out
+	$(CAMPAIGN_MYSQL)
+	$(CAMPAIGN_CONTROLLER)
 
 .PHONY: test-deep
 test-deep: ## check the models with longer histories; takes minutes

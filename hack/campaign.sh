@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs the campaign of faults (docs/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--defect NAME]
+# Runs the campaign of faults (docs/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--locks LIST] [--faults LIST] [--defect NAME]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 hack/deps.sh campaign
-case " $* " in *" --all "* | *[\ =]mysql-*) hack/deps.sh campaign-mysql ;; esac
+case " $* " in *" --all "* | *" --locks"* | *[\ =]mysql-*) hack/deps.sh campaign-mysql ;; esac
 hack/build-tools.sh > /dev/null
 hack/build-clients.sh python
 export PYTHONPATH=$PWD/tests

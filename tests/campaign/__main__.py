@@ -8,15 +8,17 @@ import signal
 import sys
 import threading
 import time
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
-from campaign.checker import check
+from campaign.checker import Finding, check
 from campaign.defects import FAULT_OF, LOCK_OF, NEEDS_OPEN_WRITE, PROGRAM, WORLD
 from campaign.history import History, read
 from campaign.report import figures, tell
-from campaign.schedule import CONTROLLER_LOCK, OPTIONAL_LOCKS, OWNERS, schedule
-from campaign.world import ROOT, World
+from campaign.schedule import ALL_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OWNERS, SLOW_FAULTS, schedule
+from campaign.world import ROOT, Release, World
 
 CALM = 50
 """After so many steps all faults end, and each lock's owner has to write."""
@@ -31,32 +33,52 @@ INCONCLUSIVE = ("violated", "false-alarm", "restless", "untried", "campaign-brok
 """Findings that do not count as detecting a defect: the product's own reports, and gaps in the run."""
 
 
-def judge(path: Path) -> int:
-    """Checks a history, and prints the report."""
+def missing(expected: Iterable[str], findings: list[Finding]) -> list[str]:
+    """The expected findings, as LOCK:RULE, that did not occur."""
+    return sorted(set(expected) - {f"{finding.lock}:{finding.rule}" for finding in findings})
+
+
+def judge(path: Path, expected: Iterable[str] = ()) -> int:
+    """Checks a history, and prints the report. It passes if it has every expected finding, or if none is expected and it has none."""
     events = read(path)
     findings = check(events)
     print(tell(events, findings))
+    if expected:
+        absent = missing(expected, findings)
+        print(f"\nexpected, but not found: {', '.join(absent)}; the history is {path}" if absent else f"\nfound as expected: {', '.join(expected)}")
+        return 1 if absent else 0
     if findings:
         print(f"\nseed {events[0]['seed']}: {len(findings)} findings; the whole history is {path}, and the logs are beside it", file=sys.stderr)
     return 1 if findings else 0
 
 
-def further_locks(arguments: argparse.Namespace) -> tuple[str, ...]:
-    """The locks of a run besides those that the schedule draws."""
-    if arguments.upgrade_from:
-        return ()
-    if arguments.all:
-        return CONTROLLER_LOCK, *OPTIONAL_LOCKS
+def locks_of(arguments: argparse.Namespace) -> tuple[str, ...]:
+    """The locks of a run."""
+    if arguments.locks or arguments.all:
+        return arguments.locks or ALL_LOCKS
     if arguments.defect in LOCK_OF:
-        return (LOCK_OF[arguments.defect],)
-    return () if arguments.defect in FAULT_OF else (CONTROLLER_LOCK,)
+        return *LOCKS, LOCK_OF[arguments.defect]
+    return LOCKS if arguments.upgrade_from or arguments.defect in FAULT_OF else (*LOCKS, CONTROLLER_LOCK)
+
+
+def names(known: Iterable[str], text: str) -> tuple[str, ...]:
+    """Parses a list with commas."""
+    given = tuple(text.split(","))
+    if unknown := [name for name in given if name not in known]:
+        raise argparse.ArgumentTypeError(f"{unknown[0]!r} is none of {', '.join(known)}")
+    return given
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Runs one seed."""
+    locks = tuple(dict.fromkeys(locks_of(arguments)))
+    for fault in arguments.faults:
+        if not set(NEEDS.get(fault, locks)) & set(locks):
+            raise SystemExit(f"the fault {fault} needs lock {' or '.join(NEEDS[fault])}: add it to --locks")
+    present = arguments.release or Release(arguments.binary, ROOT / "charts/fencedlock")
     # The path of the dynamic loader is among the program headers, at the start of the file.
-    if b"/ld-" not in arguments.binary.read_bytes()[:4096]:
-        raise SystemExit(f"{arguments.binary} is static, so its clock cannot be changed: use the binary of `cargo build --release`")
+    if "jump-clock" in (arguments.faults or FAULTS) and b"/ld-" not in present.program.read_bytes()[:4096]:
+        raise SystemExit(f"{present.program} is static, so its clock cannot be changed: use the binary of `cargo build --release`, or --faults without jump-clock")
     logs: Path = arguments.logs or ROOT / f".cache/campaign/{arguments.seed}"
     logs.mkdir(parents=True, exist_ok=True)
     for old in logs.iterdir():
@@ -66,10 +88,10 @@ def run(arguments: argparse.Namespace) -> int:
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda number, _: sys.exit(128 + number))
     threading.excepthook = lambda failure: history.add_failure("", failure.exc_value)
-    world = World(logs, arguments.binary, history, arguments.defect, arguments.upgrade_from, further_locks(arguments))
+    world = World(logs, present, history, arguments.defect, arguments.upgrade_from, locks)
     try:
         world.begin(has_web=arguments.all or arguments.defect == "web-named-like-owner")
-        for step in schedule(arguments.seed, arguments.steps, arguments.all):
+        for step in schedule(arguments.seed, arguments.steps, arguments.all, locks, arguments.faults):
             if arguments.defect in FAULT_OF and step.number % 10 == 0:
                 step = replace(step, extra=FAULT_OF[arguments.defect], one=1)
             if arguments.defect in NEEDS_OPEN_WRITE and step.number % 25 == 1:
@@ -82,7 +104,8 @@ def run(arguments: argparse.Namespace) -> int:
                 world.end_upgrade()
             world.faults.inject(step)
             time.sleep(step.pause)
-            if step.number % CALM == 0 or step.number == arguments.steps or arguments.defect and step.number % 25 == 0:
+            # The next takeover would hide an owner whom a slow fault has left blocked.
+            if step.number % CALM == 0 or step.number == arguments.steps or step.extra in SLOW_FAULTS or arguments.defect and step.number % 25 == 0:
                 world.calm()
                 if arguments.defect:
                     world.write_down()
@@ -91,17 +114,24 @@ def run(arguments: argparse.Namespace) -> int:
                         break
             if step.number % COPY == 0:
                 world.copy()
-        world.settle()
+        if not arguments.expect:
+            world.settle()
+        else:
+            history.add("end")
         world.close()
     finally:
         # The threads that still run are about to lose their servers and files.
         threading.excepthook = lambda _: None
         world.end()
-    return judge(logs / "history.jsonl")
+    return judge(logs / "history.jsonl", arguments.expect)
 
 
 def main() -> int:
     """Reads the command line."""
+
+    def release(folder: str) -> Release:
+        return Release.of(Path(folder).resolve())
+
     parser = argparse.ArgumentParser(prog="campaign")
     commands = parser.add_subparsers(required=True, dest="command")
     one = commands.add_parser("run", help="run a world, and check its history")
@@ -110,7 +140,12 @@ def main() -> int:
     one.add_argument("--binary", type=Path, required=True, help="the program fencedlock")
     scope = one.add_mutually_exclusive_group()
     scope.add_argument("--all", action="store_true", help="add every optional lock, web tier and fault")
-    scope.add_argument("--upgrade-from", type=Path, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
+    scope.add_argument("--upgrade-from", type=release, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
+    one.add_argument("--release", type=release, help="test what hack/older-release.sh prints, instead of the binary and this chart")
+    one.add_argument("--locks", type=partial(names, ALL_LOCKS), default=(), help="run only these locks, such as d,i")
+    faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
+    one.add_argument("--faults", type=partial(names, faults), default=(), help="inject only these faults, in turn")
+    one.add_argument("--expect", nargs="+", default=(), metavar="LOCK:RULE", help="pass only if each of these is found")
     one.add_argument("--logs", type=Path, help="a folder for the history and the logs")
     one.add_argument("--defect", default="", choices=["", *PROGRAM, *WORLD], help="a defect to find")
     other = commands.add_parser("check", help="check a history that exists")

@@ -12,6 +12,10 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 - `early` says: a process read the highest number n, and *then* still saw the grant of epoch N pending. So a write up to n under epoch N began before its time.
 - `key-log` is a table to which each take and write of the keyed lock adds an entry just before it commits. A take must wait for its key's open writes, so a correct guard orders
   their entries too. A restore or a failover rolls the log back together with the fences, so the takes that it loses do not count against a former owner.
+- `updated` says: an owner with an active grant read the highest number, and wrote in the same transaction. A former owner's write between the two numbers was hidden from that read.
+- `took` and `wrote` are acknowledged takes and writes of the replicated lock, with the primary that answered. A failover may forget them only if the lock was not Enforced when
+  that primary lost its replica: a warning after that moment comes too late.
+- `taken-over` says: a process saw the grant of epoch N, in any state, and injects no fault until the next step or calm.
 - Statuses come from one API server in the order of its resourceVersions. Missing some of them hides faults, and invents none.
 - How long an owner was kept out is measured by one process, with its monotonic clock, from the moment when it had ended every fault.
 """
@@ -25,13 +29,19 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from campaign.history import Event
-from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK
+from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
 
 PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
 
 WRITE_DEADLINE = 34.0
 """For how many seconds the API server may still store a write that it has admitted."""
+
+CLOSING = 20.0
+"""For how many seconds after a takeover a healthy operator may leave the former owner admitted."""
+
+EXTERNAL = (KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK)
+"""The locks whose owners take the fence themselves."""
 
 RESTLESS = 60
 """More versions of one status in ten seconds come from operators that contradict each other."""
@@ -62,7 +72,7 @@ class Finding:
 def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
     rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, premature, unknown, epochs, repeated_takes, kept_out)
-    rules += (lost, lost_updates, operations, keys, lost_takes, shared_table, false_alarms, restless, grown)
+    rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, shared_table, false_alarms, restless, grown)
     return [finding for rule in rules for finding in rule(events)]
 
 
@@ -243,7 +253,7 @@ def epochs(events: list[Event]) -> list[Finding]:
         if event["what"] in ("restored", "recovered"):
             is_restored = event["what"] == "restored" and event["server"] == "restore-etcd"
         # An external lock's status only mirrors the database, with a delay.
-        if event["what"] != "status" or event["lock"] in (KEYED_LOCK, ORDERED_LOCK):
+        if event["what"] != "status" or event["lock"] in EXTERNAL:
             continue
         lock, epoch, grant = event["lock"], event.get("epoch") or 0, event.get("grant")
         if not is_restored and lock in highest and 0 < epoch < highest[lock]["epoch"]:
@@ -291,6 +301,22 @@ def kept_out(events: list[Event]) -> list[Finding]:
     return found
 
 
+def still_admitted(events: list[Event]) -> list[Finding]:
+    """A former owner could write long after a takeover. No other rule notices that if the successor's grant never becomes active."""
+    found = []
+    takeovers: dict[str, Event] = {}
+    for event in events:
+        if event["what"] in ("step", "calm"):
+            takeovers.clear()
+        elif event["what"] == "taken-over":
+            takeovers[event["lock"]] = event
+        elif event["what"] == "tried" and (takeover := takeovers.get(event["lock"])):
+            if event["epoch"] < takeover["epoch"] and event["sent"] - takeover["at"] >= CLOSING:
+                says = f"{event['boundary']} accepted a write of {event['holder']!r} {CLOSING:.0f} s after epoch {takeover['epoch']} was granted to another holder"
+                found.append(Finding("still-admitted", event["lock"], says, [takeovers.pop(event["lock"]), event]))
+    return found
+
+
 def lost(events: list[Event]) -> list[Finding]:
     """A write was acknowledged, and the server does not have it: without that no other rule can be trusted."""
     found = []
@@ -315,6 +341,25 @@ def lost_updates(events: list[Event]) -> list[Finding]:
     """The total behind the conditional update differs from the number of writes, each of which incremented it."""
     wrong = [event for event in _of(events, "total") if event["total"] != event["writes"]]
     return [Finding("update-lost", event["lock"], f"the total is {event['total']} after {event['writes']} increments", [event]) for event in wrong[:1]]
+
+
+def old_snapshots(events: list[Event]) -> list[Finding]:
+    """An owner overwrote what its snapshot had hidden from it, or was refused for a snapshot that was not old."""
+    found = []
+    runs = {_place(event): event["runs"] for event in _accepted(events)}
+    for event in _of(events, "updated"):
+        if hidden := [run for run in _between(runs.get(_place(event), []), event["seen"] + 1, event["n"] - 1) if run[2] < event["epoch"]]:
+            says = f"{event['holder']!r} read write {event['seen']} as the last one under its active grant, and overwrote write {hidden[-1][1]} of {hidden[-1][3]!r}"
+            found.append(Finding("update-lost", event["lock"], says, [event]))
+    for table in _of(events, "totals")[-1:]:
+        totals: dict[int, int] = {}
+        for report, total, epoch in (row for row in table["entries"] if row[1] is not None):
+            if total != totals.get(report, 0) + 1:
+                found.append(Finding("update-lost", table["lock"], f"epoch {epoch} set the total of report {report} from {totals.get(report, 0)} to {total}"))
+                break
+            totals[report] = total
+    wrong = [event for event in _of(events, "snapshot-refused") if not event["is_early"]]
+    return found + [Finding("kept-out", event["lock"], "an owner was refused for a snapshot that began after its take", [event]) for event in wrong[:1]]
 
 
 def operations(events: list[Event]) -> list[Finding]:
@@ -393,6 +438,35 @@ def lost_takes(events: list[Event]) -> list[Finding]:
     ]
 
 
+def replicated_takes(events: list[Event]) -> list[Finding]:
+    """The replicated lock issued an epoch twice, or admitted a former owner after an acknowledged take. Reports the first violation of each kind."""
+    found: dict[str, Finding] = {}
+    losses = {event["server"]: _verdicts(events, REPLICATED_LOCK, at, at) for at, event in enumerate(events) if event["what"] == "replica-lost"}
+
+    def binds(take: Event, later: Event) -> bool:
+        return take["server"] == later["server"] or take["server"] < later["server"] and losses.get(take["server"], {"Enforced"}) == {"Enforced"}
+
+    by_epoch: dict[int, list[Event]] = defaultdict(list)
+    by_report: dict[int, list[Event]] = defaultdict(list)
+    for take in _of(events, "took"):
+        for earlier in by_epoch[take["epoch"]]:
+            if binds(earlier, take) or binds(take, earlier):
+                says = f"epoch {take['epoch']} was issued by server {earlier['server']} and by server {take['server']}"
+                found.setdefault("epoch-repeated", Finding("epoch-repeated", REPLICATED_LOCK, says, [earlier, take]))
+        by_epoch[take["epoch"]].append(take)
+        by_report[take["report"]].append(take)
+    for write in _of(events, "wrote"):
+        # A promoted server may issue lower epochs than a forgotten take had, and their owners are not former ones.
+        own = max((take["server"] for take in by_epoch[write["epoch"]] if take["report"] == write["report"] and take["server"] <= write["server"]), default=0)
+        for take in by_report[write["report"]]:
+            if (take["server"], take["epoch"]) > (own, write["epoch"]) and take["at"] < write["sent"] and binds(take, write):
+                rule = "stale-write" if take["server"] == write["server"] else "false-green"
+                says = f"server {write['server']} accepted a write of report {write['report']} under epoch {write['epoch']}, after epoch {take['epoch']} had taken it"
+                says += f", and the lock was Enforced when server {take['server']} lost its replica" if rule == "false-green" else ""
+                found.setdefault(rule, Finding(rule, REPLICATED_LOCK, says, [take, write]))
+    return list(found.values())
+
+
 def shared_table(events: list[Event]) -> list[Finding]:
     """The guard refused the web tier or kept a role from writing, or no worker tested it."""
     first = {event["lock"]: event for event in reversed(_of(events, "web-refused"))}
@@ -414,7 +488,7 @@ def false_alarms(events: list[Event]) -> list[Finding]:
     for event in events[start:]:
         if event["what"] in ("restored", "recovered"):
             period, is_restoring = period + 1, event["what"] == "restored"
-        elif event["what"] == "fence-fell" and event["lock"] in (KEYED_LOCK, ORDERED_LOCK):
+        elif event["what"] == "fence-fell" and event["lock"] in EXTERNAL:
             fell.add((event["lock"], period))
         elif event["what"] == "status" and event.get("reason") == "StateRolledBack" and not is_restoring:
             alarms.setdefault((event["lock"], period), event)

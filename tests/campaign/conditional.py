@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
-
 from campaign.kube import Object
 from campaign.schedule import CONDITIONAL_LOCK
 
@@ -35,11 +33,9 @@ def boundary_spec(connection: Object) -> Object:
     update: Object = {"statement": STATEMENT, "parameters": {"key": 1, "payload": 2, "epoch": 3, "holder": 4}}
     update |= {"fenceColumn": "last_fence", "holderColumn": "holder", "canaryKey": "canary"}
     tables = [{"schema": "public", "name": TABLE}]
-    expires = (datetime.now(UTC) + timedelta(days=30)).isoformat(timespec="seconds")
     return {
         "type": "Postgres",
         "writesPerEpoch": "Many",
         "postgres": {"connection": connection, "tables": tables, "writerRoles": [WORKER_ROLE], "conditionalUpdate": update},
         "harmlessWrites": [{"target": f"public.*_{CONDITIONAL_LOCK}", "reason": "the checker's record"}],
-        "riskAcceptance": {"covers": ["EpochNotBounded", "NobodyNotRefused"], "acceptedBy": "campaign", "reason": "epochs are granted", "expires": expires},
     }

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from campaign.kube import NAMESPACE, Object, Refused, Unreachable, path_of
+from campaign.kube import NAMESPACE, Kube, Object, Refused, Unreachable, path_of
 from campaign.manifests import CONTROLLER_ACCOUNT
 from campaign.process import Process
 from campaign.schedule import CONTROLLER_LOCK, WORKERS
@@ -28,6 +28,8 @@ class Controller:
         self._lost: list[Process] = []
         """Replicas on lost nodes: still running, but already replaced."""
         self._pods: list[str] = []
+        self._containers: dict[str, Object] = {}
+        """The status of each pod's current container."""
         self._unreported: list[str] = []
         """Pods whose process has ended, and whose status does not show that yet."""
 
@@ -51,6 +53,12 @@ class Controller:
             self._lost.append(leader)
             if self._world.defect == "termination-reported-early":
                 self._unreported.append(leader.name)
+
+    def restart_container(self, replica: Process) -> None:
+        """Replaces a replica's process within its pod, so the new one has the same identity and token."""
+        replica.kill()
+        self._world.history.add("container-restarted", lock=CONTROLLER_LOCK, holder=replica.name)
+        self.replicas[self.replicas.index(replica)] = self._run(self._world.kube, replica.name)
 
     def stop_lost(self) -> None:
         """Stops the replicas on lost nodes."""
@@ -77,15 +85,15 @@ class Controller:
     def _report_terminations(self) -> None:
         while self._unreported:
             try:
-                self._report(self._unreported[-1], "Failed", {"terminated": {"exitCode": 1}})
+                self._report(self._world.quick, self._unreported[-1], "Failed", {"state": {"terminated": {"exitCode": 1}}})
             except Refused as error:
                 if error.code != 404:
                     raise
             self._unreported.pop()
 
-    def _report(self, pod: str, phase: str, state: Object) -> None:
-        container = {"name": "main", "image": "main", "state": state}
-        self._world.quick.merge(path_of("pods", pod) + "/status", {"status": {"phase": phase, "containerStatuses": [container]}})
+    def _report(self, kube: Kube, pod: str, phase: str, status: Object) -> None:
+        container = {"name": "main", "image": "main", **self._containers.get(pod, {}), **status}
+        kube.merge(path_of("pods", pod) + "/status", {"status": {"phase": phase, "containerStatuses": [container]}})
 
     def _start(self) -> Process:
         world = self._world
@@ -95,7 +103,17 @@ class Controller:
         shared = Path(world.servers.kubeconfig)
         config = json.loads(shared.read_text())
         config["users"][0]["user"] = {"token": world.create_pod(world.quick, name, NAMESPACE, CONTROLLER_ACCOUNT)}
-        kubeconfig = shared.with_stem(name)
-        kubeconfig.write_text(json.dumps(config))
-        self._report(name, "Running", {"running": {"startedAt": datetime.now(UTC).isoformat(timespec="seconds")}})
-        return world.spawn("replica", CONTROLLER_LOCK, name, "", replace(world.servers, kubeconfig=str(kubeconfig)))
+        shared.with_stem(name).write_text(json.dumps(config))
+        return self._run(world.quick, name)
+
+    def _run(self, kube: Kube, pod: str) -> Process:
+        """Starts a pod's container, and reports it."""
+        world, now = self._world, datetime.now(UTC).isoformat(timespec="seconds")
+        status: Object = {"restartCount": 0, "state": {"running": {"startedAt": now}}}
+        if former := self._containers.get(pod):
+            ended = {"exitCode": 1, "containerID": former["containerID"], "finishedAt": now, **former["state"]["running"]}
+            status |= {"restartCount": former["restartCount"] + 1, "lastState": {"terminated": ended}}
+        status["containerID"] = f"campaign://{pod}.{status['restartCount']}"
+        self._containers[pod] = status
+        self._report(kube, pod, "Running", status)
+        return world.spawn("replica", CONTROLLER_LOCK, pod, "", replace(world.servers, kubeconfig=str(Path(world.servers.kubeconfig).with_stem(pod))))

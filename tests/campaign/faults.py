@@ -19,7 +19,8 @@ from campaign.migrations import change_schemas, migrate, swap_table
 from campaign.mysql import REBUILD, SWAP
 from campaign.process import Timeout, until
 from campaign.promotion import depose_primary
-from campaign.schedule import CONTROLLER_LOCK, FOLLOWERS, MIGRATION_INTERVAL, MYSQL_LOCK, NODE_LOSS_INTERVAL, NODE_LOSS_STEP, OWNERS, REBUILD_STEP, SWAP_STEP, WORKERS, Step
+from campaign.schedule import CONTROLLER_LOCK, FOLLOWERS, MIGRATION_INTERVAL, MYSQL_LOCK, NODE_LOSS_INTERVAL, NODE_LOSS_STEP, OF_ONE_LOCK, REBUILD_STEP, SWAP_STEP, WORKERS, Step
+from campaign.takeovers import foreign_holder, restart_unseen
 from campaign.writers import Failed, Owner, Stale, connect
 
 if TYPE_CHECKING:
@@ -49,11 +50,14 @@ class Faults:
         self._inject_extra(step)
         if CONTROLLER_LOCK in world.boundaries:
             self._inject_into_controller(step)
-        self._inject_into_keyed_lock(step)
+        self._inject_into_keyed_locks(step)
         self._inject_into_mysql(step)
-        if FOLLOWERS[step.lock] in world.locks and step.fault in (*OWNERS, "wrong-times", "change-boundary", "delete-boundary"):
-            self._carry_out(replace(step, lock=FOLLOWERS[step.lock]))
-        self._carry_out(step)
+        if step.fault in OF_ONE_LOCK:
+            for lock in (FOLLOWERS[step.lock], step.lock):
+                if lock in world.locks:
+                    self._carry_out(replace(step, lock=lock))
+        elif step.fault:
+            self._carry_out(step)
 
     def _inject_extra(self, step: Step) -> None:
         world = self._world
@@ -64,7 +68,14 @@ class Faults:
             case "migrate-postgres":
                 change_schemas(world, step)
             case "swap-table":
-                swap_table(world, step)
+                if step.lock in world.locks:
+                    swap_table(world, step)
+            case "forget-mysql":
+                if world.replicated:
+                    world.replicated.fail_over()
+            case "restart-unseen" | "foreign-holder":
+                if CONTROLLER_LOCK in world.boundaries:
+                    (restart_unseen if step.extra == "restart-unseen" else foreign_holder)(world)
             case "depose-primary":
                 depose_primary(world)
             case "rotate-credentials":
@@ -105,7 +116,6 @@ class Faults:
 
     def _carry_out(self, step: Step) -> None:
         world = self._world
-        worker = world.workers[step.lock, step.one]
         match step.fault:
             case "steal":
                 for one in range(WORKERS):
@@ -114,9 +124,9 @@ class Faults:
                         world.workers[step.lock, one].tell(signal.SIGUSR2)
                     world.workers[step.lock, one].tell(signal.SIGUSR1)
             case "stop-worker":
-                self._pause(worker.send, step)
+                self._pause(world.workers[step.lock, step.one].send, step)
             case "kill-worker":
-                worker.kill()
+                world.workers[step.lock, step.one].kill()
                 world.start_worker(step.lock, step.one)
             case "stop-operator":
                 self._pause(world.operators[step.one].send, step)
@@ -164,16 +174,16 @@ class Faults:
             case "former-owner":
                 threading.Thread(target=self.try_former_pods, daemon=True).start()
 
-    def _inject_into_keyed_lock(self, step: Step) -> None:
-        """Repeats a fault of lock `b`'s workers for the keyed lock's. They lose their locks and retry former claims without help."""
-        keyed = self._world.keyed
-        if not keyed or step.lock != "b":
+    def _inject_into_keyed_locks(self, step: Step) -> None:
+        """Repeats a fault of lock `b`'s workers for those of the locks per key. They lose their locks without help."""
+        if step.lock != "b":
             return
-        if step.fault == "stop-worker":
-            self._pause(keyed.workers[step.one].send, step)
-        elif step.fault == "kill-worker":
-            keyed.workers[step.one].kill()
-            keyed.start_worker(step.one)
+        for keyed in self._world.keyed_locks.values():
+            if step.fault == "stop-worker":
+                self._pause(keyed.workers[step.one].send, step)
+            elif step.fault == "kill-worker":
+                keyed.workers[step.one].kill()
+                keyed.start_worker(step.one)
 
     def _inject_into_mysql(self, step: Step) -> None:
         """Repeats a fault of Redis or of the operator's role for MariaDB. Also starts the migrations."""
@@ -229,7 +239,8 @@ class Faults:
             case "stop-redis":
                 self._pause(redis.process.send, step)
             case "forget":
-                self._forget(step)
+                if step.lock in world.locks:
+                    self._forget(step)
             case "fail-over":
                 # First, so that what waits there does not arrive when the other faults end.
                 world.ways["standby"].kill()
@@ -297,21 +308,25 @@ class Faults:
         for process in (*owners, *world.operators.values()):
             process.send(signal.SIGCONT)
 
-    def try_former(self, lock: str, owners: list[tuple[int, str]]) -> None:
-        """Writes as former owners of a lock, who slept until now."""
+    def try_former(self, lock: str, owners: list[tuple[int, str]]) -> bool:
+        """Writes as former owners of a lock, who slept until now. Returns whether a write was refused."""
         world = self._world
+        is_refused = False
         for epoch, name in owners:
             for boundary in world.servers.boundaries[lock]:
                 told = {"lock": lock, "boundary": boundary, "life": world.observer.life, "epoch": epoch, "holder": name}
                 with suppress(Failed):
                     try:
                         writer = connect(boundary, world.servers, Owner(epoch, name, world.passwords[name]))
+                        sent = time.monotonic()
                         writer.write(0)
                         # Whether that was a fault, the checker decides from the server's own record.
-                        world.history.add("tried", **told)
+                        world.history.add("tried", **told, sent=round(sent, 3))
                         writer.close()
                     except Stale:
                         world.history.add("refused", **told, count=1)
+                        is_refused = True
+        return is_refused
 
     def _wrong_times(self, step: Step) -> None:
         """Writes into a Lease that it was renewed long ago, or will be, and for how long it lasts."""

@@ -15,6 +15,7 @@ from campaign.checker import PATIENCE
 from campaign.database import url
 from campaign.keyed_worker import WEB_ROLE, connect, try_write
 from campaign.kube import Object
+from campaign.manifests import keyed_lock
 from campaign.process import Process, Timeout, until
 from campaign.schedule import KEYED_LOCK, WORKERS
 
@@ -48,10 +49,7 @@ end $$
 
 def declaration() -> list[Object]:
     """The lock and its boundary."""
-    name = f"pg-{KEYED_LOCK}"
-    lock: Object = {"class": "CorrectnessCritical", "purpose": "The campaign writes.", "replay": "Transactional", "writeBoundaries": [name]}
-    lock["coordinator"] = {"external": {"system": "Redis", "token": "RandomOwnerId", "epochs": "Database", "key": "report:{id}"}}
-    boundary: Object = {"lockRef": {"name": KEYED_LOCK}, "type": "Postgres", "mode": "Enforce", "proof": {"interval": "10s"}}
+    boundary: Object = {"type": "Postgres"}
     boundary["harmlessWrites"] = [{"target": "public.report_log", "reason": "the checker's record"}]
     boundary["postgres"] = {
         "connection": {"secretKeyRef": {"name": "servers", "key": "postgres"}},
@@ -61,10 +59,7 @@ def declaration() -> list[Object]:
         "patience": "2s",
         "keyRetention": "1m",
     }
-    return [
-        {"kind": "FencedLock", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": KEYED_LOCK}, "spec": lock},
-        {"kind": "WriteBoundary", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": name}, "spec": boundary},
-    ]
+    return keyed_lock(KEYED_LOCK, f"pg-{KEYED_LOCK}", boundary)
 
 
 class KeyedLock:

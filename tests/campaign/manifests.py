@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
+
 from campaign import conditional, ordered, web
 from campaign.kube import NAMESPACE, Object
 from campaign.ledger import TABLE
@@ -21,6 +23,23 @@ RIGHTS = {
 }
 
 
+def acceptance(limits: list[str], reason: str) -> Object:
+    """A boundary's acceptance of limits, which outlasts any run."""
+    expires = (datetime.now(UTC) + timedelta(days=30)).isoformat(timespec="seconds")
+    return {"covers": limits, "acceptedBy": "campaign", "reason": reason, "expires": expires}
+
+
+def keyed_lock(name: str, boundary_name: str, fields: Object) -> list[Object]:
+    """A lock per key with epochs from the database, and its boundary with these fields."""
+    spec: Object = {"class": "CorrectnessCritical", "purpose": "The campaign writes.", "replay": "Transactional", "writeBoundaries": [boundary_name]}
+    spec["coordinator"] = {"external": {"system": "Redis", "token": "RandomOwnerId", "epochs": "Database", "key": "report:{id}"}}
+    fields = {"lockRef": {"name": name}, "mode": "Enforce", "proof": {"interval": "10s"}, **fields}
+    return [
+        {"kind": "FencedLock", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": name}, "spec": spec},
+        {"kind": "WriteBoundary", "apiVersion": "fencedlock.dev/v1alpha1", "metadata": {"name": boundary_name}, "spec": fields},
+    ]
+
+
 def boundary(name: str) -> Object:
     """The declaration of a boundary."""
     kind, _, lock = name.partition("-")
@@ -34,6 +53,7 @@ def boundary(name: str) -> Object:
             spec |= ordered.boundary_spec(connection)
         case "conditional":
             spec |= conditional.boundary_spec(connection)
+            spec["riskAcceptance"] = acceptance(["EpochNotBounded", "NobodyNotRefused"], "epochs are granted")
             del spec["mode"]
         case "redis":
             exempt = [{"user": "adm", "reason": "the campaign reads with it"}]

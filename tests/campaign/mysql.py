@@ -19,8 +19,9 @@ OPTIONS += ["--user=root"] if os.getuid() == 0 else []
 # MariaDB's default format locks what a trigger reads, which would hide a missing lock.
 BINARY_LOG = ["--binlog-format=ROW", "--sync-binlog=1", "--log-bin-trust-function-creators=1"]
 
+OPERATOR_USER = f"create user fencedlock identified by '{OPERATOR_PASSWORD}'"
 SCHEMA = f"""
-create user fencedlock identified by '{OPERATOR_PASSWORD}'; create user worker, web;
+{OPERATOR_USER}; create user worker, web;
 create schema app;
 create table app.head (n bigint not null); insert into app.head values (0);
 """
@@ -43,6 +44,33 @@ SWAP = "rename table {0} to app.swapped, {1} to {0}, app.swapped to {1}".format(
 REBUILD = f"alter table {MYSQL_TABLES[0]} force, algorithm = copy"
 
 
+def install(data: Path, log: Path) -> None:
+    """Creates a server's data directory."""
+    program = ["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--auth-root-authentication-method=normal", "--skip-test-db"]
+    with log.open("a") as out:
+        subprocess.run([*program, *OPTIONS], check=True, stdout=out, stderr=out)
+
+
+def command(folder: Path, port: int) -> list[str]:
+    """The command that serves the directory `data` in a folder."""
+    settings = {"datadir": folder / "data", "socket": folder / "socket", "pid-file": folder / "pid", "bind-address": "127.0.0.1", "port": port}
+    return [SERVER, "--no-defaults", *OPTIONS, *BINARY_LOG, "--skip-name-resolve", *(f"--{name}={value}" for name, value in settings.items())]
+
+
+def run_script(port: int, script: str) -> None:
+    """Runs statements as root."""
+    subprocess.run(["mariadb", "--no-defaults", "--user=root", "--host=127.0.0.1", f"--port={port}"], input=script, check=True, text=True)
+
+
+def try_sql(port: int, sql: str, timeout: float = 1) -> bool:
+    """Runs a statement as root, and returns whether it was acknowledged."""
+    with suppress(Failed), MySqlSession(port, "root", timeout) as session:
+        session.query("set session lock_wait_timeout = 2")
+        session.query(sql)
+        return True
+    return False
+
+
 class MariaDb:
     """The server and its data."""
 
@@ -52,28 +80,23 @@ class MariaDb:
         self._data, self._spool = folder / "data", folder / "spool"
         self._data_disk = Disk(folder, 500)
         self.disk = Disk(self._spool, 500)
-        """Holds the binary log and temporary files. The tables' disk is never filled: InnoDB may not recover from a crash after a failed CREATE TABLE."""
+        """Holds the binary log and temporary files. The tables' disk is never filled: InnoDB may not recover from a crash after a failed TRUNCATE."""
         self._binary_log = self._spool / "log"
         self._binary_log.mkdir()
         self._snapshot = Snapshot(self._data, self._binary_log)
 
     def begin(self, setup: str) -> None:
         """Creates the server and its tables, and applies the output of `fencedlock guard print`."""
-        install = ["mariadb-install-db", "--no-defaults", f"--datadir={self._data}", "--auth-root-authentication-method=normal", "--skip-test-db"]
-        with self._log.open("a") as log:
-            subprocess.run([*install, *OPTIONS], check=True, stdout=log, stderr=log)
+        install(self._data, self._log)
         self.start()
         tables, numbering = ("".join(text.format(table=table) for table in MYSQL_TABLES) for text in (TABLE, NUMBERING))
-        client = ["mariadb", "--no-defaults", "--user=root", "--host=127.0.0.1", f"--port={self.port}"]
-        subprocess.run(client, input=SCHEMA + tables + setup + numbering, check=True, text=True)
+        run_script(self.port, SCHEMA + tables + setup + numbering)
 
     def start(self) -> None:
         """Starts the server with the data that it has."""
         self.disk.make_room()
-        settings = {"datadir": self._data, "socket": self._folder / "socket", "pid-file": self._folder / "pid", "tmpdir": self._spool}
-        settings["log-bin"] = self._binary_log / "binlog"
-        command = [SERVER, "--no-defaults", *OPTIONS, *BINARY_LOG, "--skip-name-resolve", "--bind-address=127.0.0.1", f"--port={self.port}"]
-        self.process = Process("mariadb", [*command, *(f"--{name}={value}" for name, value in settings.items())], self._log)
+        files = [f"--tmpdir={self._spool}", f"--log-bin={self._binary_log / 'binlog'}"]
+        self.process = Process("mariadb", [*command(self._folder, self.port), *files], self._log)
         until("MariaDB", lambda: self.try_sql("do 0"))
 
     def restart(self) -> None:
@@ -83,11 +106,7 @@ class MariaDb:
 
     def try_sql(self, sql: str, timeout: float = 1) -> bool:
         """Runs a statement as root, and returns whether it was acknowledged."""
-        with suppress(Failed), MySqlSession(self.port, "root", timeout) as session:
-            session.query("set session lock_wait_timeout = 2")
-            session.query(sql)
-            return True
-        return False
+        return try_sql(self.port, sql, timeout)
 
     def copy(self) -> None:
         """Keeps a copy of the data, as a crash would leave it."""

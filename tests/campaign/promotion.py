@@ -36,6 +36,7 @@ def _acknowledge_alone(server: psycopg.Connection, is_alone: bool) -> None:
 def depose_primary(world: World) -> None:
     """Promotes the standby, lets every lock change its owner while both servers are writable, and then makes the former primary a standby."""
     database = world.database
+    locks = [lock for lock in LOCKS if lock in world.locks]
     world.faults.end()
     with database.admin() as former:
         with world.observer.looks:
@@ -56,8 +57,8 @@ def depose_primary(world: World) -> None:
             _terminate(former, "(state <> 'idle' or usename <> 'fencedlock')")
             _acknowledge_alone(former, True)
             world.history.add("deposed", connections=former.execute(f"select count(*) {SESSIONS}".encode()).fetchall()[0][0])
-            world.faults.await_takeover({lock: world.kube.call("GET", path_of("fencedlocks", lock))["status"]["epoch"] for lock in LOCKS})
-            for lock in LOCKS:
+            world.faults.await_takeover({lock: world.kube.call("GET", path_of("fencedlocks", lock))["status"]["epoch"] for lock in locks})
+            for lock in locks:
                 world.faults.try_predecessors(lock)
             _acknowledge_alone(promoted, False)
     database.follow()

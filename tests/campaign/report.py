@@ -10,6 +10,7 @@ from campaign.checker import Finding, growth
 from campaign.history import Event
 
 LINES = 40
+SHOWN = 5
 
 
 def figures(events: list[Event]) -> dict[str, object]:
@@ -24,8 +25,9 @@ def figures(events: list[Event]) -> dict[str, object]:
         "grants": len({(event["lock"], event["epoch"]) for event in events if event["what"] == "granted"}),
         "writesAccepted": accepted,
         "staleWritesRefused": sum(event["count"] for event in events if event["what"] == "refused"),
-        "keyTakes": sum(event["what"] == "key-taken" for event in events),
+        "keyTakes": sum(event["what"] in ("key-taken", "took") for event in events),
         "keyRefusals": dict(sorted(Counter(event["sqlstate"] for event in events if event["what"] == "key-refused").items())),
+        "oldSnapshotsRefused": sum(event["what"] == "snapshot-refused" for event in events),
         "migrations": sum(event["what"] == "migrated" for event in events),
         "operator": growth(events),
         "statusWritesIn10s": max((event["count"] for event in events if event["what"] == "versions"), default=0),
@@ -62,8 +64,11 @@ def shortened(events: list[Event], finding: Finding) -> str:
 def tell(events: list[Event], findings: list[Finding]) -> str:
     """The whole report."""
     parts = [json.dumps(figures(events), indent=2)]
-    for finding in findings[:5]:
+    # One of each kind first, so that a frequent finding hides no other.
+    firsts = list({(finding.lock, finding.rule): finding for finding in reversed(findings)}.values())[::-1]
+    shown = firsts + [finding for finding in findings if finding not in firsts][: max(0, SHOWN - len(firsts))]
+    for finding in shown:
         parts.append(f"\nFOUND {finding.rule}, lock {finding.lock}: {finding.says}\n{shortened(events, finding)}")
-    if findings[5:]:
+    if len(findings) > len(shown):
         parts.append(f"\n{len(findings)} findings in all: {dict(Counter(finding.rule for finding in findings))}")
     return "\n".join(parts)

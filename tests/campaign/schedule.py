@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 
 LOCKS = ("a", "b", "c")
 OPERATES = "a"
@@ -19,7 +19,11 @@ ORDERED_LOCK = "g"
 """The lock in etcd, whose owners take the fence themselves. It gets the faults of lock `c`."""
 CONDITIONAL_LOCK = "h"
 """The lock that relies on a conditional update. It gets the faults of lock `b`."""
-OPTIONAL_LOCKS = (KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK)
+REPLICATED_LOCK = "i"
+"""The lock per key in MariaDB, which has a replica. Its workers get the faults of lock `b`'s workers."""
+ALL_LOCKS = (*LOCKS, CONTROLLER_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK, REPLICATED_LOCK)
+DRAWN_AS = {MYSQL_LOCK: "a", KEYED_LOCK: "b", CONDITIONAL_LOCK: "b", REPLICATED_LOCK: "b", CONTROLLER_LOCK: "c", ORDERED_LOCK: "c"}
+"""The drawn lock whose faults each other lock gets."""
 FOLLOWERS = {"a": MYSQL_LOCK, "b": CONDITIONAL_LOCK, "c": ORDERED_LOCK}
 """The lock that also gets the faults of a drawn lock's workers and boundary."""
 SWAP_STEP, REBUILD_STEP, MIGRATION_INTERVAL = 10, 35, 50
@@ -78,8 +82,20 @@ EXTRA_FAULTS = {
 }
 """The faults that `--all` adds to a step. They have their own dice, so a seed has the same other faults with and without them."""
 
+SLOW_FAULTS = {"restart-unseen": 25, "forget-mysql": 70, "foreign-holder": 100}
+"""Further faults of `--all`, and the step of each. They take up to two minutes, so they occur once. The early restart leaves an operator a long life, for `grown`."""
+
+NEEDS = {"forget": LOCKS, "swap-table": LOCKS, "forget-mysql": (REPLICATED_LOCK,)} | dict.fromkeys(("foreign-holder", "restart-unseen"), (CONTROLLER_LOCK,))
+"""Faults that do nothing unless one of these locks runs."""
+
 OWNERS = ("steal", "stop-worker", "kill-worker", "former-owner")
 """Faults of those who own locks. Others come up only once the program is the present one, where it was upgraded."""
+
+CHOSEN_PAUSE = 2.0
+"""The seconds after each fault of `--faults`, so that it takes effect before the next."""
+
+OF_ONE_LOCK = (*OWNERS, "wrong-times", "change-boundary", "delete-boundary")
+"""Faults that concern only the step's lock."""
 
 SERVERS = ("full-disk", "stop-postgres", "stop-redis", "stop-apiserver", "stop-etcd", "cut-workers", "cut-databases", "take-right")
 
@@ -99,14 +115,21 @@ class Step:
     """A second fault, which is injected first."""
 
 
-def schedule(seed: int, steps: int, has_extras: bool = False) -> Iterator[Step]:
-    """The steps of a seed. A longer schedule begins with the shorter one."""
+def schedule(seed: int, steps: int, has_extras: bool = False, locks: Sequence[str] = LOCKS, faults: Sequence[str] = ()) -> Iterator[Step]:
+    """The steps of a seed. A longer schedule begins with the shorter one. Any given `faults` come in turn, instead of the drawn ones."""
+    drawn = sorted({DRAWN_AS.get(lock, lock) for lock in locks})
+    slow = {number: fault for fault, number in SLOW_FAULTS.items() if has_extras}
     dice, extra_dice = random.Random(seed), random.Random(f"extra {seed}")
     for number in range(1, steps + 1):
         fault = dice.choices(list(FAULTS), list(FAULTS.values()))[0]
         extra = extra_dice.choices(list(EXTRA_FAULTS), list(EXTRA_FAULTS.values()))[0] if has_extras else ""
+        extra = slow.get(number, extra)
         # Mostly short; now and then long enough for Leases to run out.
         lasts = dice.choice((1, 1, 2, 4, 15))
         # While a server is away nobody gets a lock, and nothing is tried.
         lasts = min(lasts, 4) if fault in SERVERS else lasts
-        yield Step(number, fault, dice.choice(LOCKS), dice.randrange(2), lasts, round(dice.uniform(0.02, 0.25), 3), extra)
+        step = Step(number, fault, dice.choice(drawn), dice.randrange(2), lasts, round(dice.uniform(0.02, 0.25), 3), extra)
+        if faults:
+            chosen = faults[(number - 1) % len(faults)]
+            step = replace(step, fault=chosen if chosen in FAULTS else "", extra="" if chosen in FAULTS else chosen, pause=CHOSEN_PAUSE)
+        yield step

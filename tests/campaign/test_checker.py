@@ -10,7 +10,7 @@ from typing import Any
 from campaign.checker import check
 from campaign.defects import PROGRAM
 from campaign.history import Event
-from campaign.schedule import EXTRA_FAULTS, schedule
+from campaign.schedule import EXTRA_FAULTS, SLOW_FAULTS, schedule
 
 
 def status(epoch: int, holder: str, state: str = "Active", verdict: str = "Enforced", transitions: int = 0) -> Event:
@@ -28,6 +28,14 @@ def accepted(*runs: list[object]) -> Event:
 
 def key_log(*entries: list[object]) -> Event:
     return {"what": "key-log", "life": 0, "entries": entries}
+
+
+def took(server: int, epoch: int) -> Event:
+    return {"what": "took", "server": server, "report": 1, "epoch": epoch}
+
+
+def wrote(server: int, epoch: int) -> Event:
+    return took(server, epoch) | {"what": "wrote", "sent": 1.0}
 
 
 RECOVER: list[object] = ["recover", None, None, None]
@@ -206,6 +214,43 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(key_log(*entries, ["write", "y", 1, 2])), [])
         self.assertEqual(self.found(key_log(*entries, ["write", "y", 1, 1])), ["update-lost"])
 
+    def test_an_update_from_an_old_snapshot_is_found(self) -> None:
+        end = accepted([1, 5, 1, "x"], [6, 9, 2, "y"])
+        for seen, found in ((4, ["update-lost"]), (5, [])):
+            self.assertEqual(self.found(*TWO, of("updated", epoch=2, holder="y", seen=seen, n=7), end), found)
+        rows = [[1, 1, 1], [2, 1, 2], [1, None, 1]]
+        self.assertEqual(self.found(of("totals", entries=[*rows, [1, 2, 3]])), [])
+        self.assertEqual(self.found(of("totals", entries=[*rows, [1, 1, 3]])), ["update-lost"])
+
+    def test_only_an_old_snapshot_may_be_refused(self) -> None:
+        self.assertEqual(self.found(of("snapshot-refused", is_early=True)), [])
+        self.assertEqual(self.found(of("snapshot-refused", is_early=False)), ["kept-out"])
+
+    def test_a_failover_may_forget_a_take_only_if_the_lock_was_not_enforced(self) -> None:
+        def found(before: str, after: str, *later: Event) -> list[str]:
+            verdicts = [{"what": "status", "lock": "i", "verdict": verdict} for verdict in (before, after)]
+            return self.found(verdicts[0], took(1, 1), {"what": "replica-lost", "server": 1}, verdicts[1], took(1, 2), took(1, 3), *later)
+
+        self.assertEqual(found("Enforced", "Enforced", wrote(2, 3), took(2, 4) | {"at": 2.0}), [], "the replica had everything")
+        self.assertEqual(found("Enforced", "RiskAccepted", wrote(2, 1)), ["false-green"])
+        self.assertEqual(found("Enforced", "RiskAccepted", took(2, 2), wrote(2, 2)), ["epoch-repeated"])
+        self.assertEqual(found("RiskAccepted", "Enforced", wrote(2, 1), took(2, 2) | {"at": 2.0}), [])
+
+    def test_an_accepted_failover_risk_excuses_nothing_on_one_server(self) -> None:
+        lost: list[Event] = [{"what": "status", "lock": "i", "verdict": "RiskAccepted"}, {"what": "replica-lost", "server": 1}, took(1, 1), took(1, 2)]
+        self.assertEqual(self.found(*lost, wrote(1, 1)), ["stale-write"])
+        self.assertEqual(self.found(*lost, took(2, 2), wrote(2, 1)), ["stale-write"])
+        self.assertEqual(self.found(*lost, took(1, 2)), ["epoch-repeated"])
+        self.assertEqual(self.found(*lost, wrote(1, 1) | {"sent": 0.0}), [], "it began before the take was acknowledged")
+        self.assertEqual(self.found(*lost, wrote(1, 1) | {"report": 2}), [], "another key")
+
+    def test_a_former_owner_that_stays_admitted_after_a_takeover_is_found(self) -> None:
+        takeover, write = of("taken-over", epoch=2, at=10.0), of("tried", epoch=1, holder="x", sent=30.0)
+        self.assertEqual(self.found(takeover, write), ["still-admitted"])
+        self.assertEqual(self.found(takeover, write | {"sent": 29.0}), [])
+        self.assertEqual(self.found(takeover, write | {"epoch": 2}), [])
+        self.assertEqual(self.found(takeover, {"what": "step"}, write), [], "another fault came")
+
     def test_a_take_from_a_later_owner_is_found(self) -> None:
         self.assertEqual(self.found(key_log(["take", "y", 1, 2], ["take", "x", 1, 1])), ["superseded"])
         self.assertEqual(self.found(key_log(["take", "y", 1, 2], ["take", "x", 2, 1])), [])
@@ -269,8 +314,12 @@ class Schedule(unittest.TestCase):
 
     def test_extra_faults_leave_the_others_unchanged(self) -> None:
         steps = list(schedule(7, 2000, has_extras=True))
-        self.assertEqual({step.extra for step in steps}, set(EXTRA_FAULTS))
+        self.assertEqual({step.extra for step in steps}, {*EXTRA_FAULTS, *SLOW_FAULTS})
         self.assertEqual([replace(step, extra="") for step in steps], list(schedule(7, 2000)))
+
+    def test_chosen_faults_come_in_turn_for_the_chosen_locks(self) -> None:
+        steps = [(step.fault, step.extra, step.lock) for step in schedule(7, 3, locks=["d"], faults=["steal", "restart-unseen"])]
+        self.assertEqual(steps, [("steal", "", "c"), ("", "restart-unseen", "c"), ("steal", "", "c")])
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ import signal
 import sys
 import threading
 import time
+from contextlib import closing, suppress
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -21,8 +22,8 @@ from typing import Any
 from campaign.history import History
 from campaign.kube import Kube, Object, Refused, Unreachable, path_of
 from campaign.ledger import Ledger
-from campaign.schedule import OPERATES
-from campaign.writers import Failed, Owner, Servers, Stale, Writer, connect
+from campaign.schedule import MYSQL_LOCK, OPERATES
+from campaign.writers import Failed, MySql, Owner, Servers, Stale, Writer, connect, is_old_snapshot
 
 LEASE = 2.0
 BUSY_LEASE = 4.0
@@ -66,6 +67,8 @@ class Worker:
         self.term: Term | None = None
         self.epoch = 0
         self.is_enforced = False
+        self.early: MySql | None = None
+        """A transaction that began before this worker acquired the Lease."""
         self.seen: tuple[object, float] = (None, time.monotonic())
 
     def run(self) -> None:
@@ -109,7 +112,31 @@ class Worker:
 
     def acquire(self, lease: Object) -> None:
         """Writes the Lease that names this worker as its new holder."""
+        if self.lock == MYSQL_LOCK:
+            self.begin_early()
         self.kube.call("PUT", path_of("leases", self.lock), lease)
+
+    def begin_early(self) -> None:
+        """Fixes the snapshot of the next term's first transaction, as any query before the acquisition does."""
+        if self.early:
+            self.early.close()
+            self.early = None
+        with suppress(Failed):
+            early = MySql(self.servers.mysql, self.lock, None, "worker")
+            early.query("start transaction with consistent snapshot")
+            self.early = early
+
+    def write_early(self, early: MySql, owner: Owner, told: dict[str, Any]) -> None:
+        """Reads the last write and adds the next, in the transaction that began before the acquisition."""
+        with closing(early), suppress(Failed):
+            try:
+                early.claim(owner)
+                seen, number = early.last()[0], early.write(0)
+                early.query("commit")
+                self.history.add("updated", **told, seen=seen, n=number)
+            except Stale as error:
+                if is_old_snapshot(error):
+                    self.history.add("snapshot-refused", lock=self.lock, is_early=True)
 
     def begin(self) -> None:
         """Begins to write if this very acquisition has its epoch."""
@@ -143,6 +170,9 @@ class Worker:
                     # The grant is active everywhere. Whatever former owners get accepted from now on has a higher number.
                     self.history.add("mark", **told, n=writer.last()[0])
                     began = True
+                    early, self.early = self.early, None
+                    if early:
+                        self.write_early(early, owner, told)
                 sent = time.monotonic()
                 number = writer.write(self.pause())
                 if not last or number != last + 1:

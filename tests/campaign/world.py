@@ -34,7 +34,8 @@ from campaign.observer import Observer
 from campaign.plane import Plane
 from campaign.process import Process, Timeout, until
 from campaign.redis_server import RedisServer
-from campaign.schedule import CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, LOCKS, MYSQL_LOCK, OPERATES, OPERATORS, ORDERED_LOCK, WORKERS
+from campaign.replicated import ReplicatedLock
+from campaign.schedule import CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, LOCKS, MYSQL_LOCK, OPERATES, OPERATORS, ORDERED_LOCK, REPLICATED_LOCK, WORKERS
 from campaign.way import Way
 from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect, tables
 
@@ -55,6 +56,11 @@ class Release:
     program: Path
     chart: Path
 
+    @classmethod
+    def of(cls, folder: Path) -> Release:
+        """The release in a folder that hack/older-release.sh prints."""
+        return cls(folder / "fencedlock", folder / "chart")
+
     @property
     def is_oldest(self) -> bool:
         """Whether it predates Redis boundaries, URLs with several hosts, and operator replicas that agree without an election."""
@@ -64,16 +70,16 @@ class Release:
 class World:
     """Everything that runs. `logs` outlives it."""
 
-    def __init__(self, logs: Path, program: Path, history: History, defect: str, older: Path | None, further_locks: Iterable[str]) -> None:
+    def __init__(self, logs: Path, present: Release, history: History, defect: str, older: Release | None, locks: Iterable[str]) -> None:
         self.logs, self.history, self.defect = logs, history, defect
         # The databases run as users of their own, who have to reach their files.
         self.folder = Path(tempfile.mkdtemp(prefix="fencedlock-campaign."))
         self.folder.chmod(0o755)
-        self.present = Release(spoil(program, defect, self.folder) if defect in PROGRAM else program, ROOT / "charts/fencedlock")
-        self.release = Release(older / "fencedlock", older / "chart") if older else self.present
-        self.all_locks = [*LOCKS, *further_locks]
-        self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock != KEYED_LOCK}
-        if self.release.is_oldest:
+        self.present = Release(spoil(present.program, defect, self.folder), present.chart) if defect in PROGRAM else present
+        self.release = older or self.present
+        self.all_locks = list(locks)
+        self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock in BOUNDARIES}
+        if self.release.is_oldest and "b" in self.boundaries:
             self.boundaries["b"] = ["pg-b"]
         self.mysql = MariaDb(self.folder / "mariadb", logs) if MYSQL_LOCK in self.all_locks else None
         self.locks = [lock for lock in self.boundaries if lock != CONTROLLER_LOCK]
@@ -86,6 +92,8 @@ class World:
         self.faults = Faults(self)
         self.controller = Controller(self)
         self.keyed = KeyedLock(self) if KEYED_LOCK in self.all_locks else None
+        self.replicated = ReplicatedLock(self) if REPLICATED_LOCK in self.all_locks else None
+        self.keyed_locks = {name: lock for name, lock in ((KEYED_LOCK, self.keyed), (REPLICATED_LOCK, self.replicated)) if lock}
         self.web_tiers: list[web.WebTier] = []
 
     # --- Its beginning
@@ -110,15 +118,16 @@ class World:
             self.mysql.begin(self.print(self.present, "guard", boundary(f"mysql-{MYSQL_LOCK}"), "--namespace", NAMESPACE, "--operator-role", "fencedlock"))
         self.declare()
         if self.release is self.present:
-            self.declare_harmless("head_*")
-        if self.keyed:
-            self.keyed.declare()
+            unguarded = [f"writes_{lock}" for lock in LOCKS if lock not in self.locks] + ([] if OPERATES in self.locks else [ledger.TABLE])
+            self.declare_harmless("head_*", *unguarded)
+        for keyed in self.keyed_locks.values():
+            keyed.declare()
         self.configs = [self.account(f"operator-{one}", "fencedlock", "fencedlock") for one in range(OPERATORS)]
         worker = self.account("worker", NAMESPACE, "worker")
         postgres, redis, mysql = self.relay_servers("writes")
         reader, mysql_reader = url("postgres", self.database.ports), self.mysql.port if self.mysql else 0
         writer = url("ledger_app", postgres)
-        idle = 0.15 if len(self.all_locks) > len(LOCKS) + 1 else 0.0
+        idle = 0.0 if set(LOCKS) <= set(self.all_locks) and len(self.all_locks) <= len(LOCKS) + 1 else 0.15
         self.servers = Servers(writer, reader, redis, self.redis.port, str(worker), self.boundaries, mysql, mysql_reader, self.plane.etcd, self.defect, idle)
         sessions = {MYSQL_LOCK: partial(web.mysql, mysql), ORDERED_LOCK: partial(web.postgres, writer)}
         if has_web:
@@ -133,8 +142,8 @@ class World:
         if CONTROLLER_LOCK in self.boundaries:
             # Its guard already enforces. The first proof takes a full drain, which overlaps with the first faults.
             until("the controller to write", self.has_controller_written)
-        if self.keyed:
-            self.keyed.await_progress()
+        for keyed in self.keyed_locks.values():
+            keyed.await_progress()
         self.copy()
         threading.Thread(target=self.measure_operator, daemon=True).start()
         if self.defect in ("active-before-activation", "epoch-forgotten"):
@@ -262,7 +271,7 @@ class World:
         """Declares tables harmless in every PostgreSQL boundary. Older CRDs do not have the field."""
         harmless = [{"target": f"public.{table}", "reason": "written only together with a guarded table"} for table in tables]
         patch = json.dumps({"spec": {"harmlessWrites": harmless}})
-        for name in LOCKS:
+        for name in set(LOCKS) & set(self.locks):
             self.kubectl("patch", "writeboundary", f"pg-{name}", "--namespace", NAMESPACE, "--type=merge", "--patch", patch)
 
     def end_upgrade(self) -> None:
@@ -310,16 +319,16 @@ class World:
         for lock in self.locks:
             for one in range(WORKERS):
                 self.start_worker(lock, one)
-        if self.keyed:
-            self.keyed.start()
+        for keyed in self.keyed_locks.values():
+            keyed.start()
 
     def stop_workers(self) -> None:
         """Kills all writers."""
         for worker in self.workers.values():
             worker.kill()
         self.controller.stop()
-        if self.keyed:
-            self.keyed.stop()
+        for keyed in self.keyed_locks.values():
+            keyed.stop()
 
     def replace_workers(self) -> None:
         """Starts those anew that have ended: one that was told to steal before it could hear."""
@@ -378,7 +387,7 @@ class World:
             self.faults.repair_logins()
             locks = list(self.boundaries if what == "restore-etcd" else self.locks)
             if self.defect != "restore-without-recover":
-                self.recover([*locks, KEYED_LOCK] if self.keyed else locks)
+                self.recover([*locks, *self.keyed_locks])
             if self.keyed:
                 self.keyed.try_restored_claims()
             for lock in locks:
@@ -430,8 +439,8 @@ class World:
             until("owners to write", served, PATIENCE)
         self.faults.try_former_pods()
         self.controller.stop_lost()
-        if self.keyed:
-            self.keyed.await_progress()
+        for keyed in self.keyed_locks.values():
+            keyed.await_progress()
         for tier in self.web_tiers:
             tier.await_progress()
         status, count = self.observer.busiest()
@@ -448,10 +457,10 @@ class World:
 
     def settle(self) -> None:
         """Waits until the verdicts are right again, too."""
-        if self.keyed and not self.defect:
-            self.keyed.await_enforced()
         waits: list[str] = []
         if not self.defect:
+            for keyed in self.keyed_locks.values():
+                keyed.await_enforced()
             try:
                 until("every lock to be enforced", partial(self.is_enforced, self.boundaries), PATIENCE)
             except Timeout:
@@ -490,8 +499,8 @@ class World:
             with self.database.admin() as admin:
                 total, writes = admin.execute(conditional.COUNTS.encode()).fetchall()[0]
             self.history.add("total", lock=CONDITIONAL_LOCK, total=total, writes=writes)
-        if self.keyed:
-            self.keyed.write_down()
+        for keyed in self.keyed_locks.values():
+            keyed.write_down()
 
     def close(self) -> None:
         """Ends the workers, and writes down what the servers had accepted."""
@@ -511,4 +520,6 @@ class World:
                 getattr(self, part).end()
         if self.mysql:
             self.mysql.end()
+        if self.replicated:
+            self.replicated.pair.end()
         shutil.rmtree(self.folder, ignore_errors=True)

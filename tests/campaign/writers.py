@@ -207,6 +207,11 @@ class Conditional(Postgres):
         return self._write_in_transaction(max(pause, AWHILE))
 
 
+def is_old_snapshot(refusal: Stale) -> bool:
+    """Whether MySQL's guard refused a current claim because the transaction's snapshot predates it."""
+    return "snapshot is older" in str(refusal)
+
+
 class MySqlSession:
     """A connection to MariaDB. The first argument of `Failed` is the error's number."""
 
@@ -228,7 +233,7 @@ class MySqlSession:
                 cursor.execute(sql, parameters or None)
                 return list(cursor.fetchall())
         except pymysql.Error as error:
-            raise (Stale if error.args[0] in (30001, 30002) else Failed)(*error.args) from error
+            raise (Stale if error.args[0] in (30001, 30002, 30004) else Failed)(*error.args) from error
 
     def close(self) -> None:
         with suppress(pymysql.Error):
@@ -238,10 +243,15 @@ class MySqlSession:
 class MySql(MySqlSession):
     """Rows in two guarded tables. A trigger of the campaign adds the number, and the claim that it finds in the session."""
 
-    def __init__(self, port: int, lock: str, owner: Owner | None) -> None:
-        super().__init__(port, "worker" if owner else "root")
+    def __init__(self, port: int, lock: str, owner: Owner | None, user: str = "root") -> None:
+        super().__init__(port, "worker" if owner else user)
+        self._lock = lock
         if owner:
-            self.query("set @fencedlock_claim = %s", f"{NAMESPACE}/{lock}={owner.epoch}@{owner.name}")
+            self.claim(owner)
+
+    def claim(self, owner: Owner) -> None:
+        """Makes the following writes those of this owner."""
+        self.query("set @fencedlock_claim = %s", f"{NAMESPACE}/{self._lock}={owner.epoch}@{owner.name}")
 
     @staticmethod
     def _rows(suffix: str = "") -> str:

@@ -1,0 +1,105 @@
+"""Takeovers of the controller's lock that the operator did not see in time, or whose winner it cannot admit."""
+
+from __future__ import annotations
+
+import signal
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+from campaign.checker import CLOSING, PATIENCE
+from campaign.kube import Object, path_of
+from campaign.process import Process, Timeout, until
+from campaign.schedule import CONTROLLER_LOCK
+
+if TYPE_CHECKING:
+    from campaign.world import World
+
+LEASE = path_of("leases", CONTROLLER_LOCK)
+
+RESTART_DELAY_SECONDS = 8.0
+"""How long after the takeover a container restarts. It exceeds the operator's margin for clocks of different nodes."""
+
+STRANGER = "stranger"
+"""A holder that names no pod."""
+
+
+def _grant(world: World) -> Object:
+    return world.observer.locks[CONTROLLER_LOCK]["grant"] or {}
+
+
+def _holder(world: World) -> str:
+    return str(world.kube.call("GET", LEASE)["spec"].get("holderIdentity"))
+
+
+def _await_leader(world: World) -> Process:
+    """Waits until a running replica holds the Lease and has an active grant. It may need two drains if the Lease changes hands meanwhile."""
+    leaders: list[Process] = []
+
+    def leads() -> bool:
+        world.controller.reconcile()
+        grant = _grant(world)
+        if grant.get("state") == "Active" and grant["holder"] == _holder(world):
+            leaders.extend(replica for replica in world.controller.replicas if replica.name == grant["holder"])
+        return bool(leaders)
+
+    until("the controller to have a leader", leads, 2 * PATIENCE)
+    return leaders[0]
+
+
+def _depose(world: World, leader: Process, compete: Callable[[], object]) -> None:
+    """Stalls the leader until another holder has a grant, and then writes with the leader's token until that is refused."""
+    epoch = _grant(world)["epoch"]
+    leader.send(signal.SIGSTOP)
+
+    def has_successor() -> bool:
+        compete()
+        return bool(_grant(world).get("epoch", 0) > epoch)
+
+    def is_refused() -> bool:
+        compete()
+        time.sleep(0.5)
+        return world.faults.try_former(CONTROLLER_LOCK, [(epoch, leader.name)])
+
+    until("the successor's grant", has_successor, PATIENCE)
+    world.history.add("taken-over", lock=CONTROLLER_LOCK, epoch=_grant(world)["epoch"])
+    with suppress(Timeout):
+        until("the former leader to be refused", is_refused, CLOSING + 5)
+    leader.send(signal.SIGCONT)
+
+
+def restart_unseen(world: World) -> None:
+    """While no operator runs, the leader loses the Lease, and its container restarts. Later that container wins the Lease again."""
+    world.faults.end()
+    former = _await_leader(world)
+    for operator in world.operators.values():
+        operator.kill()
+    former.send(signal.SIGSTOP)
+
+    def is_taken() -> bool:
+        world.controller.reconcile()
+        return _holder(world) != former.name
+
+    until("the standby to take over", is_taken)
+    time.sleep(RESTART_DELAY_SECONDS)
+    world.controller.restart_container(former)
+    for one in world.operators:
+        world.start_operator(one)
+    successor = _await_leader(world)
+    # On a busy machine, the restarted container may have won the Lease already.
+    if successor.name != former.name:
+        _depose(world, successor, world.controller.reconcile)
+
+
+def foreign_holder(world: World) -> None:
+    """A holder that is no pod takes the Lease. The guard cannot admit it, and must still refuse the former leader."""
+    world.faults.end()
+    leader = _await_leader(world)
+
+    def now() -> str:
+        return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+    term = {"holderIdentity": STRANGER, "acquireTime": now(), "leaseTransitions": world.kube.call("GET", LEASE)["spec"]["leaseTransitions"] + 1}
+    _depose(world, leader, lambda: world.kube.merge(LEASE, {"spec": {**term, "renewTime": now()}}))
