@@ -212,6 +212,17 @@ spec:
                   rule: "!has(self.passwordKey) || ((!has(self.hostKey) || self.hostKey != self.passwordKey) && (!has(self.userKey) || self.userKey != self.passwordKey) && (!has(self.databaseKey) || self.databaseKey != self.passwordKey))"
                 - message: urlKey must differ from userKey and databaseKey, whose values appear in messages
                   rule: "!has(self.urlKey) || ((!has(self.userKey) || self.userKey != self.urlKey) && (!has(self.databaseKey) || self.databaseKey != self.urlKey))"
+              expectClaimsEvery:
+                description: |-
+                  The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
+                  After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
+                  version that writes without claims. At least `1m`. Requires `sharedWith`.
+                maxLength: 32
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
+                x-kubernetes-validations:
+                - message: must be at least 1m
+                  rule: "!self.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self) >= duration('1m')"
               external:
                 description: An external receiver that cannot compare epochs.
                 properties:
@@ -1420,6 +1431,8 @@ spec:
               rule: "!has(self.riskAcceptance) || (self.type == 'External' ? self.riskAcceptance.covers.all(c, c == 'CannotEnforce') : self.type == 'Postgres' ? self.riskAcceptance.covers.all(c, c in ['FailoverMayForget', 'EpochNotBounded', 'EpochNotBoundToHolder', 'NobodyNotRefused', 'WritesNotCovered', 'UnclaimedWritesPass']) : self.type == 'ServiceAccount' ? self.riskAcceptance.covers.all(c, c in ['InFlightNotFenced', 'FailsOpen', 'OtherIdentitiesNotFenced', 'ExternalEffectsNotFenced', 'WritesNotCovered']) : self.type == 'MySQL' ? self.riskAcceptance.covers.all(c, c in ['FailoverMayForget', 'WritesNotCovered', 'UnclaimedWritesPass']) : self.type == 'Redis' ? self.riskAcceptance.covers.all(c, c in ['CannotEnforce', 'FailoverMayForget', 'DefaultUserExempt']) : self.riskAcceptance.covers.all(c, c in ['CreateNotFenced', 'ScaleNotFenced', 'WholeObjectWritersRefused', 'WritesNotCovered']))"
             - message: "harmlessWrites applies only to the types Postgres, MySQL and Kubernetes: remove it"
               rule: "!has(self.harmlessWrites) || self.type in ['Postgres', 'MySQL', 'Kubernetes']"
+            - message: "expectClaimsEvery requires postgres.sharedWith or mysql.sharedWith: other guards refuse every write without a claim, so remove it"
+              rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && has(self.postgres.sharedWith)) || (has(self.mysql) && has(self.mysql.sharedWith))"
             - message: "riskAcceptance.compensation is required with External: describe how a duplicate effect is repaired, or state that it is harmless"
               rule: "!has(self.riskAcceptance) || self.type != 'External' || has(self.riskAcceptance.compensation)"
             - message: >-
@@ -1440,6 +1453,12 @@ spec:
                 lastTransitionTime: "1970-01-01T00:00:00Z"
             description: The observed state of a boundary, written by the operator.
             properties:
+              checkedAt:
+                description: |-
+                  When the check that this status describes began. A later check with the same result does not update
+                  it, unless it also renews the proof.
+                format: date-time
+                type: string
               conditions:
                 description: The conditions, one per type.
                 items:
@@ -1807,6 +1826,12 @@ spec:
                 - appliedFloor
                 - estimatedCount
                 type: object
+              lastClaimAt:
+                description: |-
+                  When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
+                  Absent if the guard has recorded none.
+                format: date-time
+                type: string
               limits:
                 description: The risks that the proof cannot rule out.
                 items:

@@ -66,7 +66,8 @@ pub enum LimitName {
     ExternalEffectsNotFenced,
     /// A writer role can write without a claim, because it is in `sharedWith` or owns a guarded table.
     UnclaimedWritesPass,
-    /// `sharedWith` is set, and no writer role has written with a valid claim yet. It cannot be accepted.
+    /// `sharedWith` is set, and no writer role has written with a valid claim yet, or for longer than
+    /// `spec.expectClaimsEvery`. It cannot be accepted.
     NoClaimSeen,
     /// A worker that reads its ticket too late can displace the lock's owner. Informational: it does not
     /// block the verdict.
@@ -236,8 +237,7 @@ pub struct ObservedWriter {
 /// The operator reads the guard's counter at each examination (`spec.proof.interval`). The latest writes are
 /// missing until then, and those from shortly before the fence moved are attributed to the next epoch. An
 /// operator restart loses no counts; reinstalling the guard, a failover, or a Redis server that loses its log
-/// may. Operators that run concurrently without a leader may count some writes twice, and PostgreSQL's
-/// counter may be up to 32 ahead after a crash.
+/// may. PostgreSQL's counter may be up to 32 ahead after a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusedWrites {

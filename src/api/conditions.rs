@@ -29,7 +29,9 @@ pub mod lock {
     /// The holder identity denotes a single run of one process.
     pub const OWNER_UNIQUE: &str = "OwnerUnique";
     /// Every database and Redis server of the lock answers the operator. Set only if the lock has one.
-    pub const REACHABLE: &str = "Reachable";
+    pub const REACHABLE: &str = super::boundary::REACHABLE;
+    /// Set only when false: the operator cannot terminate a stalled owner at one of the lock's boundaries.
+    pub const CAN_TERMINATE_OWNER: &str = super::boundary::CAN_TERMINATE_OWNER;
     /// The holder renews its Lease. Set only while the Lease has a holder.
     pub const LEASE_RENEWED: &str = "LeaseRenewed";
     /// Only with `rollout: Block`: the finding has held for 60 s.
@@ -361,6 +363,11 @@ pub fn merge(
 /// Returns the condition of the given type.
 pub fn find<'a>(conditions: &'a [Condition], type_: &str) -> Option<&'a Condition> {
     conditions.iter().find(|c| c.type_ == type_)
+}
+
+/// Whether the condition of the given type exists and is `False`.
+pub(crate) fn is_false(conditions: &[Condition], type_: &str) -> bool {
+    find(conditions, type_).is_some_and(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
 // Names from earlier releases.

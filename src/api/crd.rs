@@ -5,10 +5,11 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
+use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
-use super::{fenced_lock::FencedLock, write_boundary::WriteBoundary};
+use super::{additions::HasAdditions, fenced_lock::FencedLock, write_boundary::WriteBoundary};
 
 /// A CEL rule of a CRD's schema.
 #[derive(Clone, Copy, Debug)]
@@ -194,6 +195,20 @@ pub const RULES: &[Rule] = &[
         at: "spec",
         rule: "!has(self.harmlessWrites) || self.type in ['Postgres', 'MySQL', 'Kubernetes']",
         message: "harmlessWrites applies only to the types Postgres, MySQL and Kubernetes: remove it",
+    },
+    Rule {
+        plural: BOUNDARIES,
+        at: "spec",
+        rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && has(self.postgres.sharedWith)) || \
+               (has(self.mysql) && has(self.mysql.sharedWith))",
+        message: "expectClaimsEvery requires postgres.sharedWith or mysql.sharedWith: other guards refuse \
+                  every write without a claim, so remove it",
+    },
+    Rule {
+        plural: BOUNDARIES,
+        at: "spec.expectClaimsEvery",
+        rule: "!self.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self) >= duration('1m')",
+        message: "must be at least 1m",
     },
     Rule {
         plural: BOUNDARIES,
@@ -720,10 +735,7 @@ pub enum CrdError {
 /// # Errors
 /// When the types and this module's tables contradict each other.
 pub fn all() -> Result<Vec<CustomResourceDefinition>, CrdError> {
-    [(LOCKS, FencedLock::crd()), (BOUNDARIES, WriteBoundary::crd())]
-        .into_iter()
-        .map(|(plural, crd)| complete(plural, &crd))
-        .collect()
+    Ok(vec![complete::<FencedLock>(LOCKS)?, complete::<WriteBoundary>(BOUNDARIES)?])
 }
 
 /// Serializes a CRD in the format of the committed files.
@@ -758,15 +770,17 @@ fn floats_to_integers(value: &mut Value) {
     }
 }
 
-/// Adds validation rules, list types, bounds and the default status to a derived CRD.
-fn complete(
+/// Adds the additional fields, validation rules, list types, bounds and the default status to a derived CRD.
+fn complete<K: CustomResourceExt + HasAdditions>(
     plural: &'static str,
-    crd: &CustomResourceDefinition,
 ) -> Result<CustomResourceDefinition, CrdError> {
-    let mut value = serde_json::to_value(crd)?;
+    let mut value = serde_json::to_value(K::crd())?;
     let schema = value
         .pointer_mut("/spec/versions/0/schema/openAPIV3Schema")
         .ok_or_else(|| CrdError::NoSuchPlace { plural, at: "openAPIV3Schema".into() })?;
+    let generator =
+        SchemaSettings::openapi3().with(|settings| settings.inline_subschemas = true).into_generator();
+    add_properties(schema, generator.into_root_schema_for::<K::Additions>().as_value());
     normalize_schema(schema);
     bound_conditions(plural, schema)?;
     let missing_path = |at: &str| CrdError::NoSuchPlace { plural, at: at.into() };
@@ -803,6 +817,16 @@ fn complete(
         }]}),
     );
     Ok(serde_json::from_value(value)?)
+}
+
+/// Copies the properties that `schema` lacks from `additions`, at any depth.
+fn add_properties(schema: &mut Value, additions: &Value) {
+    for (name, added) in additions.get("properties").and_then(Value::as_object).into_iter().flatten() {
+        match &mut schema["properties"][name] {
+            missing @ Value::Null => missing.clone_from(added),
+            existing => add_properties(existing, added),
+        }
+    }
 }
 
 /// Returns the schema node at a path such as `spec.tables.[].name`.

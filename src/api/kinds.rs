@@ -12,6 +12,7 @@ use super::{
 
 /// The capabilities and message fragments of a boundary type.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the properties are independent")]
 pub(crate) struct BoundaryTraits {
     /// Whether it can refuse a former owner. One that cannot has no guard, no fence and no proof.
     pub(crate) can_refuse: bool,
@@ -20,6 +21,8 @@ pub(crate) struct BoundaryTraits {
     pub(crate) may_be_new: bool,
     /// Whether its guard counts the writes that it refuses.
     pub(crate) counts_refusals: bool,
+    /// Whether it is a server other than the API server, which can fail while statuses are still written.
+    pub(crate) is_outside_cluster: bool,
     /// Message fragment that names the cause of a fence that went backwards.
     pub(crate) rollback_cause: &'static str,
     /// Messages about a guard whose WriteBoundary was deleted.
@@ -49,6 +52,7 @@ impl BoundaryType {
                 can_refuse: true,
                 may_be_new: false,
                 counts_refusals: true,
+                is_outside_cluster: true,
                 rollback_cause: "database was restored or failed over",
                 orphaned: OrphanMessages {
                     location: "this database has guards without a WriteBoundary in this cluster",
@@ -64,6 +68,7 @@ impl BoundaryType {
                 can_refuse: true,
                 may_be_new: true,
                 counts_refusals: false,
+                is_outside_cluster: false,
                 rollback_cause: "cluster was restored",
                 orphaned: OrphanMessages {
                     location: "ConfigMap fencedlock-fences has fences without a WriteBoundary",
@@ -77,6 +82,7 @@ impl BoundaryType {
                 can_refuse: true,
                 may_be_new: false,
                 counts_refusals: true,
+                is_outside_cluster: true,
                 rollback_cause: "server was restarted, restored or failed over",
                 orphaned: OrphanMessages { location: "", remedy: "", event: "" },
             },
@@ -84,6 +90,7 @@ impl BoundaryType {
                 can_refuse: true,
                 may_be_new: true,
                 counts_refusals: false,
+                is_outside_cluster: false,
                 rollback_cause: "cluster was restored",
                 orphaned: OrphanMessages { location: "", remedy: "", event: "" },
             },
@@ -91,6 +98,7 @@ impl BoundaryType {
                 can_refuse: false,
                 may_be_new: false,
                 counts_refusals: false,
+                is_outside_cluster: false,
                 rollback_cause: "",
                 orphaned: OrphanMessages { location: "", remedy: "", event: "" },
             },

@@ -3,6 +3,8 @@
 //! Start with [`FencedLock`]; a [`WriteBoundary`] describes a store that it protects. These types only hold
 //! data, which the operator and the audit evaluate. `kubectl explain` shows their doc comments.
 //!
+//! These types never gain a field or a variant. [`Extended`] has the fields that later versions added.
+//!
 //! # Example
 //!
 //! ```no_run
@@ -18,6 +20,7 @@
 //! # }
 //! ```
 
+mod additions;
 mod boundary_status;
 pub mod conditions;
 mod connection;
@@ -25,6 +28,7 @@ mod coverage;
 #[cfg(feature = "audit")]
 pub mod crd;
 mod duration;
+mod extended;
 mod external;
 mod fenced_lock;
 pub(crate) mod kinds;
@@ -39,6 +43,10 @@ mod service_account;
 pub(crate) mod subject;
 mod write_boundary;
 
+pub use additions::{
+    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, HasAdditions, LockAdditions,
+    LockStatusAdditions,
+};
 pub use boundary_status::{
     BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, Observed,
     ObservedWriter, ProbeOutcome, ProbeResult, Proof, RefusedWrites, WriteBoundaryStatus,
@@ -46,6 +54,7 @@ pub use boundary_status::{
 pub use connection::{ConnectionSpec, ConnectionTls, TlsMode};
 pub use coverage::{Coverage, HarmlessWrite, NameList};
 pub use duration::{DurationError, ShortDuration};
+pub use extended::Extended;
 pub use external::{ExternalBoundary, IdempotencyKey, Ledger};
 pub use fenced_lock::{
     BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock, FencedLockSpec,

@@ -370,6 +370,10 @@ fn shared_table_rules(table: &mut Table) {
     let tables = conditional()["postgres"]["tables"].clone();
     table.accepts(statement, conditional, []);
     table.refuses(statement, conditional, [("/postgres/tables", ABSENT), ("/postgres/sharedTables", tables)]);
+    let claims = rule(BOUNDARIES, "spec", "expectClaimsEvery requires");
+    table.accepts(claims, shared, [("/expectClaimsEvery", json!("25h"))]);
+    table.refuses(claims, managed, [("/expectClaimsEvery", json!("25h"))]);
+    table.text(rule(BOUNDARIES, "spec.expectClaimsEvery", "at least"), shared, &["1m", "750h"], &["59s"]);
     let retention = postgres("keyRetention must be at least");
     for good in ["1m", "60000ms", "720h"] {
         table.accepts(retention, shared, [("/postgres/keyRetention", json!(good))]);

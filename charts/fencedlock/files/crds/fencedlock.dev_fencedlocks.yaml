@@ -713,6 +713,13 @@ spec:
                   type: object
                 maxItems: 10
                 type: array
+              validUntil:
+                description: |-
+                  The time at which the first proof or risk acceptance behind the verdict expires. A running operator
+                  renews proofs before then, so treat the verdict as `Unproven` once this time has passed. Set only for
+                  the verdicts `Enforced` and `RiskAccepted`.
+                format: date-time
+                type: string
               verdict:
                 description: >-
                   The result of evaluating a lock's fencing. The first value that applies is

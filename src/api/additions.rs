@@ -1,0 +1,102 @@
+//! The CRD fields that are not part of [`FencedLock`] and [`WriteBoundary`].
+//!
+//! Programs build and match those two types and their parts, so a new field there would break them. Every new
+//! field is declared here instead, at the path that it has in the object. These types are non-exhaustive, and
+//! [`Extended`](super::Extended) joins them to the object.
+
+use std::fmt::Debug;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+
+use super::{duration::ShortDuration, fenced_lock::FencedLock, write_boundary::WriteBoundary};
+
+/// A custom resource whose CRD has more fields than its Rust type.
+pub trait HasAdditions {
+    /// The additional fields. They deserialize from the whole object.
+    type Additions: Clone
+        + Debug
+        + Default
+        + PartialEq
+        + Serialize
+        + DeserializeOwned
+        + JsonSchema
+        + Send
+        + Sync;
+}
+
+impl HasAdditions for FencedLock {
+    type Additions = LockAdditions;
+}
+
+impl HasAdditions for WriteBoundary {
+    type Additions = BoundaryAdditions;
+}
+
+/// The additional fields of a FencedLock.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct LockAdditions {
+    /// The additional fields of `status`.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub status: LockStatusAdditions,
+}
+
+/// The additional fields of a FencedLock's status.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct LockStatusAdditions {
+    /// The time at which the first proof or risk acceptance behind the verdict expires. A running operator
+    /// renews proofs before then, so treat the verdict as `Unproven` once this time has passed. Set only for
+    /// the verdicts `Enforced` and `RiskAccepted`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub valid_until: Option<Time>,
+}
+
+/// The additional fields of a WriteBoundary.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct BoundaryAdditions {
+    /// The additional fields of `spec`.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub spec: BoundarySpecAdditions,
+    /// The additional fields of `status`.
+    #[serde(default, deserialize_with = "null_as_default")]
+    pub status: BoundaryStatusAdditions,
+}
+
+/// The additional fields of a WriteBoundary's spec.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BoundarySpecAdditions {
+    /// The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
+    /// After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
+    /// version that writes without claims. At least `1m`. Requires `sharedWith`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expect_claims_every: Option<ShortDuration>,
+}
+
+/// The additional fields of a WriteBoundary's status.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BoundaryStatusAdditions {
+    /// When the check that this status describes began. A later check with the same result does not update
+    /// it, unless it also renews the proof.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked_at: Option<Time>,
+    /// When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
+    /// Absent if the guard has recorded none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_claim_at: Option<Time>,
+}
+
+/// Manifests may say `status: null`.
+fn null_as_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
+}
