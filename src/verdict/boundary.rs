@@ -103,7 +103,7 @@ pub(crate) fn evaluate_with_details(
     };
     let cannot =
         || findings.limits.contains(&LimitName::CannotEnforce).then(|| cannot_enforce(facts, "this server"));
-    violated(findings)
+    violated(facts.spec, findings)
         .or_else(cannot)
         .or_else(|| unproven(facts, findings, details))
         .or_else(|| uncovered(facts, findings, details))
@@ -286,9 +286,10 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
     }
 }
 
-fn violated(findings: &BoundaryFindings) -> Option<BoundaryEvaluation> {
-    let with_reason =
-        |reason, text: &String| BoundaryEvaluation::new(BoundaryVerdict::Violated, reason, text);
+/// The verdict for a guard that does not hold. Mode Observe promises nothing, so nothing is violated there.
+fn violated(spec: &WriteBoundarySpec, findings: &BoundaryFindings) -> Option<BoundaryEvaluation> {
+    let verdict = if spec.observes() { BoundaryVerdict::Unproven } else { BoundaryVerdict::Violated };
+    let with_reason = |reason, text: &String| BoundaryEvaluation::new(verdict, reason, text);
     let stale = findings.stale_accepted.as_ref().map(|t| with_reason(reason::PROBE_FAILED, t));
     stale
         .or_else(|| findings.guard_altered.as_ref().map(|t| with_reason(reason::GUARD_ALTERED, t)))
@@ -302,16 +303,16 @@ fn unproven(
 ) -> Option<BoundaryEvaluation> {
     let with_reason =
         |reason, text: String| Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason, text));
-    if facts.spec.observes() {
-        let (reason, text) = observing(facts, findings);
-        return with_reason(reason, text);
-    }
-    if let Some(text) = &findings.owner_refused {
+    if let Some(text) = findings.owner_refused.as_ref().filter(|_| !facts.spec.observes()) {
         return with_reason(reason::PROBE_FAILED, text.clone());
     }
     if let Some(text) = &findings.bypass {
         // The bypass invalidated the proof, so report it instead of the missing proof.
         return with_reason(reason::BYPASS_FOUND, text.clone());
+    }
+    if facts.spec.observes() {
+        let (reason, text) = observing(facts, findings);
+        return with_reason(reason, text);
     }
     let fresh = freshness(facts, findings);
     if let (Some((reason, text)), Err(_)) = (findings.unproven_cause(), &fresh) {

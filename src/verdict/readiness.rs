@@ -47,10 +47,18 @@ pub(crate) struct ReadinessInput<'a> {
 /// Returns `None` unless the boundary is in mode Observe.
 pub(crate) fn assess(input: &ReadinessInput<'_>) -> Option<Readiness> {
     let boundary = input.boundary;
-    boundary.spec.observes().then(|| match working_guard(input) {
+    let readiness = boundary.spec.observes().then(|| match working_guard(input) {
         Err(cause) => Readiness::Unknown(cause),
         Ok(_) if boundary.spec.service_account.is_some() => for_account(input),
         Ok(status) => from_counts(input, status),
+    })?;
+    let has_bypass =
+        boundary.status.as_ref().is_some_and(|status| status.reason.as_deref() == Some(reason::BYPASS_FOUND));
+    Some(match readiness {
+        Readiness::Safe(_) if has_bypass => {
+            Readiness::Unknown("the guard can be bypassed (BypassFound): remove the bypass first".to_owned())
+        }
+        readiness => readiness,
     })
 }
 
@@ -76,7 +84,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
         return Err("the lock is Invalid: fix that first".to_owned());
     }
     let message = |type_| find(&status.conditions, type_).map(|condition| condition.message.clone());
-    if status.reason.as_deref() != Some(reason::OBSERVING) {
+    if !matches!(status.reason.as_deref(), Some(reason::OBSERVING | reason::BYPASS_FOUND)) {
         return Err(message(on_boundary::PROVEN).unwrap_or_default());
     }
     match find(&status.conditions, on_boundary::GUARD_INSTALLED) {

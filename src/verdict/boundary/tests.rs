@@ -47,6 +47,20 @@ fn passing_findings() -> BoundaryFindings {
     }
 }
 
+#[test]
+fn mode_observe_promises_nothing_and_is_never_violated() {
+    let finding = || Some("x".to_owned());
+    for (findings, reason) in [
+        (BoundaryFindings { writer_bypass: finding(), ..passing_findings() }, reason::BYPASS_FOUND),
+        (BoundaryFindings { bypass: finding(), ..passing_findings() }, reason::BYPASS_FOUND),
+        (BoundaryFindings { guard_altered: finding(), ..passing_findings() }, reason::GUARD_ALTERED),
+    ] {
+        let evidence = Evidence::Seen(Box::new(findings));
+        let verdict = verdict_of(&kubernetes("Observe", &[]), &evidence, &LockState::by(None));
+        assert_eq!(verdict, (BoundaryVerdict::Unproven, reason));
+    }
+}
+
 /// After a revocation the fence must have no holder. A fence that was rolled back admits the revoked owner
 /// again.
 #[test]
