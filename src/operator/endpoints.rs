@@ -28,7 +28,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{facts::orphans, metrics::Metrics, shard::Shard, state::watch_health::WatchState};
-use crate::{api::Fenced, verdict::acceptance};
+use crate::{
+    api::{BoundaryType, Fenced},
+    verdict::acceptance,
+};
 
 /// The running shards, for health checks and metrics.
 #[derive(Debug)]
@@ -123,6 +126,25 @@ fn kind(kind: Option<impl fmt::Debug>) -> String {
 }
 
 impl CacheCollector {
+    fn encode_unreachable(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let stores = BoundaryType::ALL.into_iter().filter(|type_| type_.kind().is_outside_cluster);
+        let mut counts: BTreeMap<_, i64> = stores.map(|type_| (type_, 0)).collect();
+        for shard in self.shards.all() {
+            shard.boundaries.summaries(|boundary| {
+                if let Some(type_) = boundary.type_.filter(|_| boundary.is_unreachable) {
+                    *counts.entry(type_).or_default() += 1;
+                }
+            });
+        }
+        let help = "WriteBoundaries whose store does not answer the operator, by type";
+        let mut metric =
+            encoder.encode_descriptor("boundaries_unreachable", help, None, MetricType::Gauge)?;
+        for (type_, count) in counts {
+            ConstGauge::new(count).encode(metric.encode_family(&[("type", type_.to_string())])?)?;
+        }
+        Ok(())
+    }
+
     fn encode_watch_health(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help = "Time of the last successful response to a watch, in Unix seconds; with several \
                     namespaces, the oldest one";
@@ -172,6 +194,7 @@ impl Collector for CacheCollector {
             });
         }
         self.encode_watch_health(&mut encoder)?;
+        self.encode_unreachable(&mut encoder)?;
         let help = "1 on the leading replica, 0 on standbys";
         let leader = encoder.encode_descriptor("leader", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::from(*self.is_leader.borrow())).encode(leader)?;

@@ -13,8 +13,8 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{error::Error, objects::key::Key, state::proof_record::ExaminationCounts};
-use crate::api::BoundaryType;
+use super::{error::Error, objects::key::Key};
+use crate::api::{BoundaryType, ProbeResult};
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
@@ -193,11 +193,14 @@ impl Metrics {
         self.activation_seconds.observe(duration.as_secs_f64());
     }
 
-    pub(super) fn examined(&self, type_: BoundaryType, counts: &ExaminationCounts) {
-        if counts.refused > 0 {
-            self.rejected_writes.get_or_create(&[("type", type_.to_string())]).inc_by(counts.refused);
+    pub(super) fn refused(&self, type_: BoundaryType, writes: u64) {
+        if writes > 0 {
+            self.rejected_writes.get_or_create(&[("type", type_.to_string())]).inc_by(writes);
         }
-        for probe in &counts.probes {
+    }
+
+    pub(super) fn examined(&self, type_: BoundaryType, probes: &[ProbeResult]) {
+        for probe in probes {
             let labels = [
                 ("type", type_.to_string()),
                 ("probe", probe.name.clone()),

@@ -139,6 +139,7 @@ async fn serve(
     watches.spawn(watch::locks(Arc::clone(&shard)));
     watches.spawn(watch::boundaries(Arc::clone(&shard)));
     watches.spawn(watch::leases(Arc::clone(&shard)));
+    watches.spawn(watch::lapses(Arc::clone(&shard)));
     watches.spawn(watch::pods(Arc::clone(&shard)));
     watches.spawn(watch::leadership(Arc::clone(&shard)));
     watches.spawn(unclassified::report_periodically(Arc::clone(&shard)));

@@ -39,7 +39,7 @@ use super::{
     },
 };
 use crate::{
-    api::{FencedLock, WriteBoundary},
+    api::{FencedLock, HasAdditions, WriteBoundary},
     apiserver,
     audit::inventory::leases::NODE_LEASES,
 };
@@ -161,6 +161,14 @@ pub(super) async fn leadership(shard: Arc<Shard>) {
     }
     // The election has ended because the operator is shutting down.
     std::future::pending::<()>().await;
+}
+
+/// Requeues the locks whose holders have stopped renewing, which causes no event.
+pub(super) async fn lapses(shard: Arc<Shard>) {
+    loop {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        shard.lock_queue.push_all(&shard.leases.take_lapsed(Instant::now()));
+    }
 }
 
 /// Watches FencedLocks: each change is reconciled.
@@ -285,7 +293,8 @@ fn requeue_locks_listing(shard: &Shard, boundary: &Key) {
 
 fn watch_stream<K>(shard: &Shard) -> impl Stream<Item = watcher::Result<Event<Parsed<K>>>> + use<K>
 where
-    K: Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
+    K: HasAdditions
+        + Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
         + Clone
         + DeserializeOwned
         + Debug

@@ -6,6 +6,7 @@
 
 pub mod acceptance;
 pub mod boundary;
+pub(crate) mod claims;
 pub mod conditions;
 pub(crate) mod coverage;
 pub mod evidence;

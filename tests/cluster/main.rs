@@ -47,6 +47,7 @@ mod permissions;
 #[path = "../postgres/support/mod.rs"]
 mod pg;
 mod postgres;
+mod present;
 #[allow(dead_code, reason = "shared with tests/cli.rs, which uses the rest")]
 #[path = "../support/project.rs"]
 mod project;

@@ -13,7 +13,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
-fn boundary(mode: &str) -> Value {
+pub fn boundary(mode: &str) -> Value {
     json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": mode, "proof": {"interval": "10s"},
         "redis": {"connection": {"secretKeyRef": {"name": "redis", "key": "url"}}, "keys": ["ledger:*"],
             "exemptUsers": [{"user": "adm", "reason": "break-glass"}]}})

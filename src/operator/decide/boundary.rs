@@ -24,7 +24,9 @@ use crate::{
     operator::state::proof_record::{KnownFence, UnreportedResults, is_rolled_back},
     text::{shorten, truncate_to_seconds},
     verdict::{
-        self, acceptance, coverage,
+        self, acceptance,
+        conditions::health::{self, StoreHealth},
+        coverage,
         evidence::{Evidence, LockState},
         schema::FieldError,
     },
@@ -53,6 +55,10 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub(crate) fence: Option<KnownFence>,
     /// The fences per key, if the boundary's database is known to issue the lock's epochs.
     pub(crate) keys: Option<api::KeyFences>,
+    /// The last reading of the guard's refused-write counter, unless the status has a later one.
+    pub(crate) counter: Option<u64>,
+    /// Whether the store answers, and whether the operator can terminate a stalled owner there.
+    pub(crate) health: StoreHealth,
     /// Examination results that have not been reported yet.
     pub(crate) unreported: UnreportedResults,
     /// The writes counted in mode Observe that mode Enforce would have refused.
@@ -78,6 +84,8 @@ pub(crate) struct BoundaryDecision {
     pub(crate) status: WriteBoundaryStatus,
     /// Events to write.
     pub(crate) announcements: Vec<EventDraft>,
+    /// The number of refused writes that this status is the first to count.
+    pub(crate) newly_refused: u64,
     /// Whether the fence is no longer at the activated owner, so that the activation must be repeated.
     pub(crate) needs_reactivation: bool,
     /// Whether other locks may rely on the guard.
@@ -105,16 +113,18 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         |seen: &KnownFence| lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner);
     let status = next_status(observed, &evaluation, limits);
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
+    let newly_refused = newly_refused(observed);
     let event_input = events::ExaminationEvents {
         rolled_back: rolled_back.as_deref(),
         void: unreported.void.as_deref(),
-        refused: unreported.refused,
+        refused: newly_refused,
         last_refused: observed.last.as_ref().and_then(|examined| examined.last_refused.as_deref()),
         orphans: &observed.orphans,
     };
     let changes = accepted(boundary, *now).and_then(|(_, _, until)| until);
     let guard_proven_until = verdict::boundary::guard_proven_until(&facts);
     BoundaryDecision {
+        newly_refused,
         is_guard_proven: guard_proven_until.is_some(),
         announcements: events::boundary(boundary.status.as_ref(), &status, &event_input),
         needs_reactivation: unreported.fence.as_ref().is_some_and(needs_reactivation),
@@ -274,12 +284,15 @@ fn next_status(
             *now,
         ),
     };
-    if only_takes_progressed(&before, &next) {
+    let health = health::of_boundary(boundary, evidence, &observed.health);
+    next.conditions.extend(api::conditions::merge(&before.conditions, health, generation, *now));
+    let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
+    if only_takes_progressed(&before, &next) && !has_new_refusals {
         return before;
     }
-    if boundary.status.as_ref() != Some(&next) {
-        // The counter alone must not trigger a write, because an older CRD prunes the field.
-        next.guard_counter = counter(observed).or(next.guard_counter);
+    // A first reading alone must not trigger a write, because an older CRD prunes the field.
+    if has_new_refusals || boundary.status.as_ref() != Some(&next) {
+        next.guard_counter = observed.counter.or(next.guard_counter);
     }
     next
 }
@@ -296,9 +309,21 @@ fn only_takes_progressed(before: &WriteBoundaryStatus, next: &WriteBoundaryStatu
         && WriteBoundaryStatus { fence: before.fence.clone(), keys: before.keys, ..next.clone() } == *before
 }
 
-/// The last value of the guard's refused-write counter, capped at the largest value that a status can hold.
-fn counter(observed: &BoundarySnapshot<'_>) -> Option<u64> {
-    observed.last.as_ref().and_then(|examined| examined.refused).map(|count| count.min(Epoch::MAX_VALUE))
+/// The number of refused writes that the recorded status does not include. It is measured from the counter in
+/// the status, so that only the replica whose write succeeds counts them.
+fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
+    let Some(before) = &observed.boundary.status else { return 0 };
+    // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
+    let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
+    let is_same_server =
+        observed.last.as_ref().zip(proven_on).is_none_or(|(examined, server)| examined.server == server);
+    match (before.guard_counter, observed.counter) {
+        _ if !is_same_server => 0,
+        (Some(previous), Some(now)) if previous <= now => now - previous,
+        // Wait for the next examination to read the counter.
+        (Some(_), None) => 0,
+        _ => observed.unreported.refused,
+    }
 }
 
 /// Maximum length in bytes of the description of a refused write. Keeps a status under 8 KiB.
@@ -318,17 +343,7 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
     // The highest epoch of all keys ends no term, so the last count stays until there is a new one.
     let is_keyed = observed.keys.is_some();
     let known = before.refused.as_ref().filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
-    // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
-    let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
-    let is_same_server =
-        observed.last.as_ref().zip(proven_on).is_none_or(|(examined, server)| examined.server == server);
-    let added = match (before.guard_counter, counter(observed)) {
-        _ if !is_same_server => 0,
-        (Some(previous), Some(now)) if previous <= now => now - previous,
-        // Wait for the next examination to read the counter.
-        (Some(_), None) => 0,
-        _ => observed.unreported.refused,
-    };
+    let added = newly_refused(observed);
     // Before the first epoch the guard refused all writers, so those refusals belong to no term.
     if added == 0 || before.fence.is_none() {
         return known.cloned();
@@ -443,6 +458,8 @@ mod tests {
             is_activated: false,
             fence: None,
             keys: None,
+            counter: None,
+            health: StoreHealth::default(),
             unreported: UnreportedResults::default(),
             would_refuse: None,
             proof: None,
@@ -496,6 +513,7 @@ mod tests {
         decide(&BoundarySnapshot {
             fence: Some(Some(at(epoch))),
             last: counter.map(|refused| Arc::new(found(refused))),
+            counter,
             unreported,
             would_refuse,
             ..seen
@@ -520,6 +538,7 @@ mod tests {
             let decision = BoundaryDecision {
                 status: serde_json::from_value(status).unwrap(),
                 announcements: Vec::new(),
+                newly_refused: 0,
                 needs_reactivation: false,
                 is_guard_proven: true,
                 until: None,

@@ -5,7 +5,7 @@ use super::orphans::Orphan;
 use crate::{
     api::{
         BoundaryType, BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, Verdict, WriteBoundaryStatus,
-        conditions::{boundary as on_boundary, find, lock as on_lock, reason},
+        conditions::{boundary as on_boundary, find, is_false, lock as on_lock, reason},
     },
     epoch::{
         recorded::{Grant, GrantState, RevocationStatus},
@@ -184,6 +184,7 @@ pub(crate) fn lock_events(
         events.push(EventDraft { reason, warning, note, began });
     };
     verdict_events(before, after, &mut emit);
+    health_events(before, after, &mut emit);
     removal_events(before, after, &mut emit);
     ownership_events(before, after, owner, began, &mut emit);
     events
@@ -217,6 +218,24 @@ fn verdict_events(
             bad,
             format!("{} → {}: {message}", verdict(before.verdict), verdict(after.verdict)),
         );
+    }
+}
+
+/// Warns when a condition that does not affect the verdict turns false, and reports the end of an outage.
+fn health_events(
+    before: &FencedLockStatus,
+    after: &FencedLockStatus,
+    emit: &mut impl FnMut(&'static str, bool, String),
+) {
+    for type_ in [on_lock::REACHABLE, on_lock::CAN_TERMINATE_OWNER, on_lock::LEASE_RENEWED] {
+        let Some(condition) = find(&after.conditions, type_) else { continue };
+        let is_fault = is_false(&after.conditions, type_);
+        if is_fault != is_false(&before.conditions, type_)
+            && (is_fault || type_ == on_lock::REACHABLE)
+            && let Some(reason) = reason::known(&condition.reason)
+        {
+            emit(reason, is_fault, condition.message.clone());
+        }
     }
 }
 

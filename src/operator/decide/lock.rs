@@ -19,8 +19,8 @@ use super::{
 };
 use crate::{
     api::{
-        BoundaryStatus, FencedLock, FencedLockStatus, LockClass, MAX_BOUNDARIES,
-        conditions::{Truth, find, lock as on_lock, reason},
+        BoundaryStatus, FencedLock, FencedLockStatus, LockAdditions, LockClass, MAX_BOUNDARIES, Verdict,
+        conditions::{Finding, Truth, find, is_false, lock as on_lock, merge, reason},
     },
     epoch::{
         Epoch,
@@ -33,7 +33,7 @@ use crate::{
     verdict::{
         self, boundary,
         conditions::{
-            self, ActivationState, ExternalOwnership, LockFacts, OwnerFacts, Ownership,
+            self, ActivationState, ExternalOwnership, LockFacts, OwnerFacts, Ownership, health,
             lock::lock_with_fencing,
         },
         evidence::LockState,
@@ -79,6 +79,17 @@ pub enum RequiredRead {
 
 /// Evaluates one lock and computes its next status and follow-up actions.
 pub fn decide(observed: &LockSnapshot) -> LockDecision {
+    decide_extended(observed, false).decision
+}
+
+/// A decision, and the status fields that [`FencedLockStatus`] lacks.
+pub(crate) struct ExtendedDecision {
+    pub(crate) decision: LockDecision,
+    pub(crate) additions: LockAdditions,
+}
+
+/// Like [`decide`]. `has_lapsed` means that the Lease was not renewed for longer than it lasts.
+pub(crate) fn decide_extended(observed: &LockSnapshot, has_lapsed: bool) -> ExtendedDecision {
     let before = observed.lock.status.clone().unwrap_or_default();
     let now = Time(truncate_to_seconds(observed.now));
 
@@ -89,13 +100,17 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
     if activations.is_complete() {
         epochs.mark_active(&now);
     }
-    let assessment = assess(observed, &before, &epochs, &activations, &lock_state);
+    let assessment = assess(observed, &before, &epochs, &activations, &lock_state, has_lapsed);
     let (status, stalls_at) = next_status(observed, &before, &epochs, &activations, &assessment, &now);
 
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());
     announcements.extend(future_renew_time_warning(observed, &epochs.decision));
-    LockDecision {
+    let mut additions = LockAdditions::default();
+    if assessment.evaluation.verdict >= Verdict::RiskAccepted {
+        additions.status.valid_until = assessment.evaluation.until.map(|at| Time(truncate_to_seconds(at)));
+    }
+    let decision = LockDecision {
         announcements,
         activate: activations.to_attempt(observed).chain(fences_to_raise(observed, &lock_state)).collect(),
         until: [assessment.evaluation.until, assessment.fencing.until, stalls_at, assessment.ownership.until]
@@ -106,7 +121,8 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         reserve: epochs.reserve,
         grant: epochs.decision,
         status,
-    }
+    };
+    ExtendedDecision { decision, additions }
 }
 
 /// The next epoch and grant, and the writes that they require.
@@ -235,6 +251,7 @@ struct Assessment {
     ownership: Ownership,
     owner: OwnerUnique,
     rollback: Option<(&'static str, String)>,
+    health: Vec<Finding>,
 }
 
 fn assess(
@@ -243,6 +260,7 @@ fn assess(
     epochs: &EpochPlan,
     activations: &ActivationPlan<'_>,
     lock_state: &LockState,
+    has_lapsed: bool,
 ) -> Assessment {
     let spec = &observed.lock.spec;
     let (boundaries, fencings): (Vec<_>, Vec<_>) =
@@ -275,7 +293,12 @@ fn assess(
     let fencing = fenced::evaluate(&facts, |name| {
         boundaries.iter().zip(&fencings).find(|(required, _)| required.name == name)?.1.clone()
     });
-    Assessment { evaluation, fencing, boundaries, ownership, owner, rollback }
+    let mut health =
+        health::of_lock(&observed.boundaries.iter().filter_map(BoundaryEntry::present).collect::<Vec<_>>());
+    health.extend(
+        lease(observed).and_then(|lease| health::lease_renewed(lease, has_lapsed, &before.conditions)),
+    );
+    Assessment { evaluation, fencing, boundaries, ownership, owner, rollback, health }
 }
 
 /// Builds the next status. Also returns the time at which `Stalled` becomes true.
@@ -289,7 +312,7 @@ fn next_status(
 ) -> (FencedLockStatus, Option<Timestamp>) {
     let spec = &observed.lock.spec;
     let EpochPlan { decision, external, .. } = epochs;
-    let Assessment { evaluation, fencing, boundaries, ownership, owner, rollback } = assessment;
+    let Assessment { evaluation, fencing, boundaries, ownership, owner, rollback, health } = assessment;
     let facts = LockFacts {
         judgement: evaluation,
         class: spec.class,
@@ -303,7 +326,9 @@ fn next_status(
         not_carried_out: ineffective_revocation(observed, decision),
         generation: observed.lock.metadata.generation,
     };
-    let (conditions, stalls_at) = lock_with_fencing(&facts, Some(fencing), &before.conditions, observed.now);
+    let (mut conditions, stalls_at) =
+        lock_with_fencing(&facts, Some(fencing), &before.conditions, observed.now);
+    conditions.extend(merge(&before.conditions, health.clone(), facts.generation, observed.now));
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
     let mut status = FencedLockStatus {
         observed_generation: observed.lock.metadata.generation,
@@ -477,7 +502,11 @@ fn required_read(
     next: &FencedLockStatus,
     changes: &Changes,
 ) -> Option<RequiredRead> {
-    if changes.any && observed.freshness == Freshness::Cached {
+    // A watch that has stalled also delivers no renewals.
+    let reports_lapse = |status: &FencedLockStatus| is_false(&status.conditions, on_lock::LEASE_RENEWED);
+    if (changes.any || reports_lapse(next) && !reports_lapse(before))
+        && observed.freshness == Freshness::Cached
+    {
         Some(RequiredRead::FreshReads)
     } else if changes.reserves && observed.freshness != Freshness::AllRead {
         Some(RequiredRead::FreshLock)

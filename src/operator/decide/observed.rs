@@ -36,6 +36,12 @@ impl BoundaryEntry {
         Some(&object.spec)
     }
 
+    /// The boundary's name, object and evidence, if it exists and refers to this lock.
+    pub(crate) fn present(&self) -> Option<(&str, &WriteBoundary, &Evidence)> {
+        let BoundaryEntryState::Present { object, evidence, .. } = &self.state else { return None };
+        Some((&self.name, object, evidence))
+    }
+
     /// The name of the ServiceAccount whose writes the boundary fences, if it has that type.
     pub(crate) fn fenced_account(&self) -> Option<&str> {
         self.spec()?.service_account.as_ref().map(|account| account.name.as_str())

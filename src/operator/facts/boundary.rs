@@ -12,7 +12,7 @@ use crate::{
         shard::{Shard, activation_id},
         state::background::Progress,
     },
-    verdict::{evidence::LockState, schema::FieldError},
+    verdict::{conditions::health::StoreHealth, evidence::LockState, schema::FieldError},
 };
 
 /// Whether this process has activated the boundary's current generation for `owner`.
@@ -45,6 +45,11 @@ pub(crate) fn gather<'a>(
         is_activated: owner.is_some_and(|owner| is_activated(shard, key, boundary, &owner)),
         fence: shard.proofs.fence(key),
         keys: shard.proofs.keys(boundary),
+        counter: shard.proofs.counter(boundary),
+        health: StoreHealth {
+            answers: shard.boundary_watches.answers(key),
+            can_terminate: shard.proofs.can_terminate(boundary),
+        },
         unreported: shard.proofs.unreported(key),
         would_refuse: shard.proofs.observed(boundary),
         proof: shard.proofs.proof(boundary, now),

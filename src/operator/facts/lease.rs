@@ -4,7 +4,10 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 
 use crate::{
-    api::{FencedLock, FencedLockStatus, LenientLease},
+    api::{
+        FencedLock, FencedLockStatus, LenientLease,
+        conditions::{is_false, lock as on_lock},
+    },
     audit::inventory::leases::NODE_LEASES,
     epoch::{grant::LeaseRead, term::LeaseView},
     operator::{
@@ -50,6 +53,9 @@ pub(super) async fn read_lease(
         Ok(()) => {}
         Err(WatchError::Refused(permission)) => return Ok(LeaseRead::Forbidden(permission)),
         Err(WatchError::Failing(cause)) => return Ok(LeaseRead::Unreadable(cause)),
+    }
+    if lock.status.as_ref().is_some_and(|status| is_false(&status.conditions, on_lock::LEASE_RENEWED)) {
+        shard.leases.wake_at_renewal(&object);
     }
     let recorded = lock.status.as_ref().and_then(FencedLockStatus::recorded);
     let baseline =

@@ -11,12 +11,14 @@ use serde::{
 };
 use serde_json::{Value, value::RawValue};
 
-use crate::api::{WriteBoundary, named_lock};
+use crate::api::{Extended, HasAdditions, WriteBoundary, named_lock};
 
 /// An object from the API server, either parsed or malformed.
 #[derive(Clone, Debug)]
-pub(crate) struct Parsed<K> {
+pub(crate) struct Parsed<K: HasAdditions> {
     pub(crate) object: Result<K, Malformed>,
+    /// The fields that `K` lacks. Empty for a malformed object.
+    pub(crate) additions: K::Additions,
     /// The object's JSON without its managed fields.
     pub(crate) text: Box<str>,
 }
@@ -42,39 +44,40 @@ impl Parsed<WriteBoundary> {
     }
 }
 
-impl<K: Resource + Serialize> Parsed<K> {
+impl<K: HasAdditions + Resource + Serialize> Parsed<K> {
     /// Wraps an object that is already parsed.
-    pub(crate) fn from_object(mut object: K) -> serde_json::Result<Self> {
-        object.meta_mut().managed_fields = None;
-        let text = serde_json::to_string(&object)?.into();
-        Ok(Self { object: Ok(object), text })
+    pub(crate) fn from_object(mut extended: Extended<K>) -> serde_json::Result<Self> {
+        extended.meta_mut().managed_fields = None;
+        let text = serde_json::to_string(&extended)?.into();
+        Ok(Self { object: Ok(extended.object), additions: extended.additions, text })
     }
 }
 
-impl<K: DeserializeOwned> Parsed<K> {
+impl<K: HasAdditions + DeserializeOwned> Parsed<K> {
     /// Parses an object's JSON.
     pub(crate) fn from_json(text: Box<str>) -> serde_json::Result<Self> {
         // Parse valid objects directly: a `Value` takes ten times the size of the JSON, and a list has
         // hundreds of objects.
-        if let Ok(object) = serde_json::from_str(&text) {
-            return Ok(Self { object: Ok(object), text });
+        if let (Ok(object), Ok(additions)) = (serde_json::from_str(&text), serde_json::from_str(&text)) {
+            return Ok(Self { object: Ok(object), additions, text });
         }
         let value: Value = serde_json::from_str(&text)?;
         // Take the error from the `Value`, so that it has no line and column, which would change with every
         // annotation.
-        let object = match K::deserialize(&value) {
-            Ok(object) => Ok(object),
-            Err(error) => Err(Malformed {
-                error: error.to_string(),
-                metadata: serde_json::from_value(value.get("metadata").cloned().unwrap_or_default())?,
-                lock_ref: named_lock(&value).map(str::to_owned),
-            }),
+        let error = match Extended::<K>::deserialize(&value) {
+            Ok(Extended { object, additions }) => return Ok(Self { object: Ok(object), additions, text }),
+            Err(error) => error,
         };
-        Ok(Self { object, text })
+        let malformed = Malformed {
+            error: error.to_string(),
+            metadata: serde_json::from_value(value.get("metadata").cloned().unwrap_or_default())?,
+            lock_ref: named_lock(&value).map(str::to_owned),
+        };
+        Ok(Self { object: Err(malformed), additions: K::Additions::default(), text })
     }
 }
 
-impl<'de, K: DeserializeOwned> Deserialize<'de> for Parsed<K> {
+impl<'de, K: HasAdditions + DeserializeOwned> Deserialize<'de> for Parsed<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Box::<RawValue>::deserialize(deserializer)?;
         Self::from_json(without_managed_fields(text.get())).map_err(D::Error::custom)
@@ -102,7 +105,7 @@ fn without_managed_fields(text: &str) -> Box<str> {
     [before, "[]", after].concat().into()
 }
 
-impl<K: Resource> Resource for Parsed<K> {
+impl<K: HasAdditions + Resource> Resource for Parsed<K> {
     type DynamicType = K::DynamicType;
     type Scope = K::Scope;
 

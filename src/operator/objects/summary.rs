@@ -7,15 +7,17 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::fingerprint::fingerprint;
 use crate::api::{
-    BoundaryType, BoundaryVerdict, Fenced, FencedLock, LockClass, OwnerGrant, Verdict, WriteBoundary,
+    BoundaryAdditions, BoundaryType, BoundaryVerdict, Fenced, FencedLock, HasAdditions, LockAdditions,
+    LockClass, OwnerGrant, Verdict, WriteBoundary,
+    conditions::{boundary as on_boundary, is_false},
 };
 
 /// An object that has a summary.
-pub(crate) trait Summarise {
+pub(crate) trait Summarise: HasAdditions {
     /// The fields that the cache keeps uncompressed.
     type Summary: Debug;
-    /// Summarises an object. The argument is `None` for a malformed one.
-    fn summary(object: Option<&Self>) -> Self::Summary;
+    /// Summarises an object. `object` is `None` for a malformed one.
+    fn summary(object: Option<&Self>, additions: &Self::Additions) -> Self::Summary;
 }
 
 /// The fields of a lock that the cache keeps uncompressed.
@@ -26,6 +28,7 @@ pub(crate) struct LockSummary {
     pub(crate) verdict: Option<Verdict>,
     pub(crate) fenced: Option<Fenced>,
     pub(crate) grant: Option<OwnerGrant>,
+    pub(crate) valid_until: Option<Timestamp>,
     /// A 64-bit Bloom filter of the names in `spec.writeBoundaries`.
     boundary_filter: u64,
 }
@@ -50,7 +53,7 @@ impl NameBit {
 impl Summarise for FencedLock {
     type Summary = LockSummary;
 
-    fn summary(lock: Option<&Self>) -> LockSummary {
+    fn summary(lock: Option<&Self>, additions: &LockAdditions) -> LockSummary {
         let status = lock.and_then(|lock| lock.status.as_ref());
         let listed = lock.iter().flat_map(|lock| &lock.spec.write_boundaries);
         LockSummary {
@@ -58,6 +61,7 @@ impl Summarise for FencedLock {
             verdict: status.and_then(|status| status.verdict),
             fenced: status.and_then(|status| status.fenced),
             grant: status.and_then(|status| status.owner.as_ref()).map(|owner| owner.grant),
+            valid_until: additions.status.valid_until.as_ref().map(|time| time.0),
             boundary_filter: listed.fold(0, |bits, name| bits | NameBit::new(name).0),
         }
     }
@@ -69,6 +73,7 @@ pub(crate) struct BoundarySummary {
     /// The boundary's type, or `None` if it is malformed.
     pub(crate) type_: Option<BoundaryType>,
     pub(crate) verdict: Option<BoundaryVerdict>,
+    pub(crate) is_unreachable: bool,
     /// The expiry of the boundary's risk acceptance.
     pub(crate) accepted_until: Option<Timestamp>,
 }
@@ -76,10 +81,13 @@ pub(crate) struct BoundarySummary {
 impl Summarise for WriteBoundary {
     type Summary = BoundarySummary;
 
-    fn summary(boundary: Option<&Self>) -> BoundarySummary {
+    fn summary(boundary: Option<&Self>, _: &BoundaryAdditions) -> BoundarySummary {
         BoundarySummary {
             type_: boundary.map(|boundary| boundary.spec.type_),
             verdict: boundary.and_then(|boundary| boundary.status.as_ref()?.verdict),
+            is_unreachable: boundary
+                .and_then(|boundary| boundary.status.as_ref())
+                .is_some_and(|status| is_false(&status.conditions, on_boundary::REACHABLE)),
             accepted_until: boundary
                 .and_then(|boundary| boundary.spec.risk_acceptance.as_ref())
                 .map(|risk| risk.expires.0),

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::{
     api::{
-        BoundaryVerdict, FencedLock, WriteBoundary,
+        BoundaryAdditions, BoundaryVerdict, Extended, FencedLock, WriteBoundary,
         conditions::{self, Finding, Truth, boundary as on_boundary, reason},
     },
     boundary::{Change, ChangeCallback, MovedBy, Owner},
@@ -39,9 +39,11 @@ use crate::{
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
     let cached = shard.is_leading().then(|| shard.boundaries.get(key))??;
     let attempt = async {
-        match &cached.object {
-            Ok(boundary) => reconcile_boundary(shard, key, boundary).await,
-            Err(invalid) => malformed(shard, key, invalid).await,
+        match cached.object {
+            Ok(object) => {
+                reconcile_boundary(shard, key, &Extended { object, additions: cached.additions }).await
+            }
+            Err(invalid) => malformed(shard, key, &invalid).await,
         }
     };
     shard
@@ -53,8 +55,9 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
 async fn reconcile_boundary(
     shard: &Arc<Shard>,
     key: &Key,
-    boundary: &WriteBoundary,
+    extended: &Extended<WriteBoundary>,
 ) -> Result<RequeueAfter, Error> {
+    let Extended { object: boundary, additions } = extended;
     // Wait for the initial list of locks, or every start-up would wrongly report the lock as missing. After
     // that, use the cached locks even if their watch fails.
     if wait_until_started(&shard.watches.locks).await.is_err() && !shard.locks.is_listed() {
@@ -74,7 +77,7 @@ async fn reconcile_boundary(
         .and_then(|lock| facts::lock::older_lock(shard, &key.sibling(&boundary.spec.lock_ref.name), lock));
     let postponed = installation::postponement_reason(boundary, lock, older_lock.as_deref());
     let may_examine = is_valid && postponed.is_none();
-    let next_proof = drive_checks(shard, key, boundary, may_examine, lock, Timestamp::now());
+    let next_proof = drive_checks(shard, key, extended, may_examine, lock, Timestamp::now());
     if is_cached_lock_stale(shard, key, &lock_state) || is_takeover_in_progress(lock, Timestamp::now()) {
         return Ok(Some(STALE_LOCK_DELAY));
     }
@@ -102,7 +105,7 @@ async fn reconcile_boundary(
     // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
     if !decision.needs_reactivation && !shard.proofs.may_record(boundary, &decision.status, observed.now) {
         // The end of the next examination requeues this boundary.
-        let next_examination = drive_checks(shard, key, boundary, may_examine, lock, observed.now);
+        let next_examination = drive_checks(shard, key, extended, may_examine, lock, observed.now);
         return Ok([until_expiry, next_examination].into_iter().flatten().min());
     }
     if !enrolment::may_report(boundary, &decision.status, lock.and_then(|lock| lock.status.as_ref())) {
@@ -118,13 +121,18 @@ async fn reconcile_boundary(
     } else {
         // The write's watch event requeues the lock. If the write is rejected, as by an outdated CRD, the
         // lock must still see the evidence.
-        let written = status::record_boundary(&shard.client, boundary, decision.status).await;
+        let additions = BoundaryAdditions {
+            status: shard.proofs.times(boundary, &additions.status),
+            ..additions.clone()
+        };
+        let written = status::record_boundary(&shard.client, boundary, decision.status, additions).await;
         let written =
             written.inspect_err(|_| shard.lock_queue.push(&key.sibling(&boundary.spec.lock_ref.name)))?;
         let recorded = written.status.clone().unwrap_or_default();
         shard.boundaries.store_own_write(written);
         recorded
     };
+    shard.metrics.refused(boundary.spec.type_, decision.newly_refused);
     shard.events.publish(boundary, decision.announcements);
     shard.proofs.mark_reported(key, &recorded);
     Ok([until_expiry, next_proof, next_read].into_iter().flatten().min())
@@ -176,15 +184,19 @@ const TAKEOVER_REPORT_DELAY: Duration = Duration::from_secs(2);
 fn drive_checks(
     shard: &Arc<Shard>,
     key: &Key,
-    boundary: &WriteBoundary,
+    Extended { object: boundary, additions }: &Extended<WriteBoundary>,
     may_examine: bool,
     lock: Option<&FencedLock>,
     now: Timestamp,
 ) -> Option<Duration> {
     let backend = shard.backends.backend_for_lock(boundary, lock).filter(|_| may_examine)?;
-    let queue = shard.boundary_queue.clone();
-    let boundary_key = key.clone();
-    shard.boundary_watches.follow(key, spec_version(boundary), &*backend, || change_callback(shard, key));
+    let requeue = || {
+        let (queue, key) = (shard.boundary_queue.clone(), key.clone());
+        move || queue.push(&key)
+    };
+    shard
+        .boundary_watches
+        .follow(key, spec_version(boundary), &*backend, || (change_callback(shard, key), requeue()));
     let lease = lock.and_then(|lock| lock.spec.coordinator.lease.as_ref());
     let status = lock.and_then(|lock| lock.status.as_ref());
     let is_keyed = lock.map(|lock| lock.spec.is_keyed_at(&boundary.spec));
@@ -207,12 +219,13 @@ fn drive_checks(
             Some(_) => MovedBy::Operator,
         },
         is_keyed,
+        expect_claims_every: additions.spec.expect_claims_every,
         timeout: shard.settings.proof_timeout,
         is_current: specs_are_unchanged(shard, key, boundary, lock),
     };
-    let (counts, next) = shard.proofs.drive(boundary, work, now, move || queue.push(&boundary_key));
-    if let Some(counts) = counts {
-        shard.metrics.examined(boundary.spec.type_, &counts);
+    let (probes, next) = shard.proofs.drive(boundary, work, now, requeue());
+    if let Some(probes) = probes {
+        shard.metrics.examined(boundary.spec.type_, &probes);
         shard.coverage.invalidate(key);
     }
     let reader = shard.backends.permission_reader(boundary, lock);

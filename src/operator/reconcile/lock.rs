@@ -20,8 +20,8 @@ use crate::{
     },
     operator::{
         decide::{
-            BoundaryEntryState, Freshness, LockDecision, LockSnapshot, RequiredRead, UnreadFence, decide,
-            events, holder,
+            BoundaryEntryState, ExtendedDecision, Freshness, LockDecision, LockSnapshot, RequiredRead,
+            UnreadFence, decide_extended, events, holder,
         },
         error::Error,
         facts::{self, lock::fresh_lock},
@@ -71,12 +71,12 @@ async fn reconcile_lock(
     }
     for _ in 0..MAX_ATTEMPTS {
         let mut observed = facts::lock::gather(shard, Arc::clone(&lock), freshness).await?;
-        let mut decision = decide(&observed);
+        let mut decided = decide(shard, key, &observed);
         // Perform each read that the decision requires, and decide again.
-        while let Some(needs) = decision.needs {
+        while let Some(needs) = decided.decision.needs {
             match needs {
                 RequiredRead::FreshReads => {
-                    if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
+                    if decided.decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
                         // Start the fence reads early: minting needs them, and they are the slowest.
                         facts::fences::start_reads(shard, key, &observed.boundaries);
                     }
@@ -96,11 +96,12 @@ async fn reconcile_lock(
                     facts::boundaries::read_boundaries(shard, &mut observed).await?;
                 }
             }
-            decision = decide(&observed);
+            decided = decide(shard, key, &observed);
         }
-        match apply(shard, key, &mut observed, &mut decision).await {
+        match apply(shard, key, &mut observed, &mut decided).await {
             Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
             Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
+                let decision = decided.decision;
                 shard.measure_grant(&recorded, decision.grant.began.is_some(), started);
                 if activate(shard, &recorded, &observed, &decision) {
                     lock = recorded;
@@ -122,6 +123,10 @@ async fn reconcile_lock(
     Err(Error::Conflict(format!("FencedLock {key}")))
 }
 
+fn decide(shard: &Shard, key: &Key, observed: &LockSnapshot) -> ExtendedDecision {
+    decide_extended(observed, shard.leases.has_lapsed(key, Instant::now()))
+}
+
 /// The result of applying a decision.
 enum ApplyOutcome {
     /// The stored lock. It has the decided status, unless the write was deferred for the given time to avoid
@@ -137,12 +142,12 @@ async fn apply(
     shard: &Shard,
     key: &Key,
     observed: &mut LockSnapshot,
-    decision: &mut LockDecision,
+    decided: &mut ExtendedDecision,
 ) -> Result<ApplyOutcome, Error> {
-    if awaits_fence_for_same_holder(observed, decision) {
+    if awaits_fence_for_same_holder(observed, &decided.decision) {
         return Ok(ApplyOutcome::AwaitingFence);
     }
-    if let Some(to) = &decision.reserve {
+    if let Some(to) = &decided.decision.reserve {
         let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
         match shard.reservations.raise(key, read, to).await? {
             Ok(written) => {
@@ -155,12 +160,15 @@ async fn apply(
             Err(why) => {
                 tracing::warn!(object = %key, %why, "could not reserve an epoch");
                 observed.reservation = Err(why);
-                *decision = decide(observed);
+                *decided = decide(shard, key, observed);
             }
         }
     }
+    let ExtendedDecision { decision, additions } = &*decided;
     let before = observed.lock.status.clone().unwrap_or_default();
-    if before == decision.status {
+    // The deadline alone is written only if it is later, so that replicas do not overwrite each other.
+    let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);
+    if before == decision.status && !shard.locks.matches(key, |cached| cached.valid_until < valid_until) {
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), None));
     }
     if let Some(wait) =
@@ -173,8 +181,11 @@ async fn apply(
         }
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), Some(wait)));
     }
-    let recorded = status::record_lock(&shard.client, &observed.lock, decision.status.clone()).await?;
-    shard.locks.store_own_write(FencedLock::clone(&recorded));
+    let written =
+        status::record_lock(&shard.client, &observed.lock, decision.status.clone(), additions.clone())
+            .await?;
+    let recorded = Arc::new(written.object.clone());
+    shard.locks.store_own_write(written);
     shard.track_highest_epoch(&recorded);
     shard.recent_writes.record_write(key, &recorded.status.clone().unwrap_or_default(), Instant::now());
     if before.epoch != decision.status.epoch {
@@ -272,6 +283,7 @@ async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<Requ
         "verdict": Verdict::Invalid,
         "reason": reason::MALFORMED,
         "fenced": Fenced::No,
+        "validUntil": null,
         "conditions": conditions,
     });
     status::record_raw::<FencedLock>(&shard.client, object, fields).await?;

@@ -1,19 +1,28 @@
 //! Receives change notifications from backends, in one task for each boundary's current generation. A
-//! notification only brings an examination or activation forward.
+//! notification only brings an examination or activation forward. The same task shows whether the store answers.
 
-use std::{collections::HashMap, fmt};
+use std::{collections::HashMap, fmt, sync::Arc, time::Instant};
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
+use super::reachability::Reachability;
 use crate::{
-    boundary::{Backend, ChangeCallback},
+    boundary::{Backend, Change, ChangeCallback, PollCallback},
     operator::objects::key::{Key, SpecVersion},
 };
 
-/// The watch tasks, by boundary. Dropping a `JoinSet` aborts its task.
+/// The watch of one generation of a boundary.
+struct Watch {
+    version: SpecVersion,
+    reachability: Arc<Mutex<Reachability>>,
+    /// Dropping it aborts the task.
+    _task: JoinSet<()>,
+}
+
+/// The watches, by boundary.
 #[derive(Default)]
-pub(crate) struct BoundaryWatches(Mutex<HashMap<Key, (SpecVersion, JoinSet<()>)>>);
+pub(crate) struct BoundaryWatches(Mutex<HashMap<Key, Watch>>);
 
 impl fmt::Debug for BoundaryWatches {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -22,23 +31,32 @@ impl fmt::Debug for BoundaryWatches {
 }
 
 impl BoundaryWatches {
-    /// Starts watching the boundary's current generation, unless it is already watched.
-    pub(crate) fn follow(
+    /// Starts watching the boundary's current generation, unless it is already watched. `callbacks` returns
+    /// the callback for changes, and one that is called when the store's reachability changes.
+    pub(crate) fn follow<W: Fn() + Send + Sync + 'static>(
         &self,
         key: &Key,
         version: SpecVersion,
         backend: &dyn Backend,
-        callback: impl FnOnce() -> ChangeCallback,
+        callbacks: impl FnOnce() -> (ChangeCallback, W),
     ) {
         let mut all = self.0.lock();
-        if all.get(key).is_some_and(|(watched, _)| *watched == version) {
+        if all.get(key).is_some_and(|watch| watch.version == version) {
             return;
         }
+        let (on_change, wake) = callbacks();
+        let reachability = Arc::new(Mutex::new(Reachability::new(Instant::now())));
+        let on_poll = poll_callback(Arc::clone(&reachability), Arc::clone(&on_change), wake);
         let mut task = JoinSet::new();
-        if let Some(watch) = backend.follow(callback()) {
+        if let Some(watch) = backend.follow_with_polls(on_change, on_poll) {
             task.spawn(watch);
         }
-        all.insert(key.clone(), (version, task));
+        all.insert(key.clone(), Watch { version, reachability, _task: task });
+    }
+
+    /// Whether the boundary's store answers, or the error with which it stopped. `None` until that is known.
+    pub(crate) fn answers(&self, key: &Key) -> Option<Result<(), String>> {
+        self.0.lock().get(key)?.reachability.lock().state()
     }
 
     /// Stops all watches. A restarted watch reports the full state again.
@@ -50,4 +68,23 @@ impl BoundaryWatches {
     pub(crate) fn forget(&self, key: &Key) {
         self.0.lock().remove(key);
     }
+}
+
+fn poll_callback(
+    reachability: Arc<Mutex<Reachability>>,
+    on_change: ChangeCallback,
+    wake: impl Fn() + Send + Sync + 'static,
+) -> PollCallback {
+    Arc::new(move |result| {
+        let mut state = reachability.lock();
+        let was_down = state.is_down();
+        let has_changed = state.record(result.map_err(|error| error.to_string()), Instant::now());
+        drop(state);
+        if has_changed && was_down {
+            // The proof may have expired meanwhile, and a failed examination may be waiting for its backoff.
+            on_change(Change::Guard);
+        } else if has_changed {
+            wake();
+        }
+    })
 }

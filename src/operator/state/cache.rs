@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 use super::compressed::{Compressed, Compressor};
 use crate::{
+    api::Extended,
     epoch::Epoch,
     operator::objects::{
         key::{Key, key_of},
@@ -66,7 +67,7 @@ impl<S> Entry<S> {
     where
         K: Summarise<Summary = S> + Resource<DynamicType = ()>,
     {
-        self.summary = K::summary(object.object.as_ref().ok());
+        self.summary = K::summary(object.object.as_ref().ok(), &object.additions);
         self.text = compressor.compress(&object.text);
         self.version = version(object);
     }
@@ -158,7 +159,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
             }
             hash_map::Entry::Vacant(new) => {
                 let key = new.key().clone();
-                let summary = K::summary(object.object.as_ref().ok());
+                let summary = K::summary(object.object.as_ref().ok(), &object.additions);
                 let text = compressor.compress(&object.text);
                 new.insert(Box::new(Entry {
                     summary,
@@ -174,7 +175,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
 
     /// Stores an object that this process wrote, so that the next reconcile does not use an older version
     /// whose watch event arrives first.
-    pub(crate) fn store_own_write(&self, object: K)
+    pub(crate) fn store_own_write(&self, object: Extended<K>)
     where
         K: Serialize,
     {
@@ -261,10 +262,10 @@ mod tests {
             lock("a", &json!({"metadata": {"name": "a", "namespace": "n", "resourceVersion": version}}))
         };
         let version = || cache.get(&key).and_then(|found| found.object.unwrap().resource_version());
-        cache.store_own_write(at("5").object.unwrap());
+        cache.store_own_write(at("5").object.unwrap().into());
         assert!(!cache.contains(&key), "it was deleted meanwhile");
         cache.put(&at("8"), false);
-        cache.store_own_write(at("10").object.unwrap());
+        cache.store_own_write(at("10").object.unwrap().into());
         assert_eq!(version().as_deref(), Some("10"));
         cache.put(&at("9"), false);
         assert_eq!(version().as_deref(), Some("10"));
@@ -273,7 +274,7 @@ mod tests {
         cache.put(&at("7"), true);
         assert_eq!(version().as_deref(), Some("7"), "the cluster was restored");
         cache.start_relist();
-        cache.store_own_write(at("12").object.unwrap());
+        cache.store_own_write(at("12").object.unwrap().into());
         assert_eq!(cache.finish_relist().len(), 1, "it was deleted after that");
     }
 }

@@ -29,11 +29,29 @@ pub(crate) trait Followable: Clone {
     fn is_older_than(&self, known: &Self) -> bool;
     /// Whether the change from `used` to `self` could alter the result of a reconcile.
     fn changed_since(&self, used: &Self::Baseline) -> bool;
-    /// The time after which the state expires unless renewed, or `None` if it never does. Used only for
-    /// metrics.
+    /// The time after which the state expires unless renewed, or `None` if it never does. It is only
+    /// reported: no epoch or grant depends on it.
     fn lifetime(&self) -> Option<Duration> {
         None
     }
+    /// Whether `self` starts the lifetime again. Reading the same state twice does not.
+    fn renews(&self, _known: &Self) -> bool {
+        true
+    }
+}
+
+/// How long a state may be expired before its followers report it. Candidates take over within this time, so
+/// an ordinary failover causes no additional status write.
+const LAPSE_MARGIN: Duration = Duration::from_secs(5);
+
+/// Whether an object's followers know that it has lapsed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LapseNotice {
+    NotGiven,
+    /// They were woken for the lapse.
+    Given,
+    /// A follower's status reports a lapse, so the next renewal must wake it.
+    Published,
 }
 
 struct Entry<T: Followable> {
@@ -45,10 +63,11 @@ struct Entry<T: Followable> {
     listed: bool,
     /// The number of watch events, used to detect one that arrives during an uncached read.
     events: u64,
-    /// When this process saw the newest state.
+    /// When this process saw the last renewal.
     since: Instant,
     /// Whether the expiry of the latest state was already counted.
     lapsed: bool,
+    lapse_notice: LapseNotice,
 }
 
 impl<T: Followable> Entry<T> {
@@ -61,25 +80,32 @@ impl<T: Followable> Entry<T> {
         }
     }
 
+    /// Whether the latest state expired more than `margin` ago.
+    fn is_expired(&self, margin: Duration, now: Instant) -> bool {
+        let Some(Lookup::Found(state)) = &self.latest else { return false };
+        state.lifetime().is_some_and(|lifetime| now.duration_since(self.since) > lifetime + margin)
+    }
+
     /// Returns `true` the first time that the latest state is found expired.
     fn count_expiry(&mut self, now: Instant) -> bool {
-        let lifetime = match &self.latest {
-            Some(Lookup::Found(state)) => state.lifetime(),
-            _ => None,
-        };
-        let count_expiry =
-            !self.lapsed && lifetime.is_some_and(|lifetime| now.duration_since(self.since) > lifetime);
+        let count_expiry = !self.lapsed && self.is_expired(Duration::ZERO, now);
         self.lapsed |= count_expiry;
         count_expiry
     }
 
     /// Replaces the latest state. Returns whether the previous one had expired without being counted.
-    fn replace(&mut self, latest: Option<Lookup<T>>) -> bool {
+    fn replace(&mut self, latest: Lookup<T>) -> bool {
         let now = Instant::now();
         let lapsed = self.count_expiry(now);
-        self.latest = latest;
-        self.since = now;
-        self.lapsed = false;
+        if !matches!((&latest, &self.latest), (Lookup::Found(new), Some(Lookup::Found(known))) if !new.renews(known))
+        {
+            self.since = now;
+            self.lapsed = false;
+            if std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven) == LapseNotice::Published {
+                self.followers.iter_mut().for_each(|(_, used)| *used = None);
+            }
+        }
+        self.latest = Some(latest);
         lapsed
     }
 
@@ -156,7 +182,15 @@ impl<T: Followable> Followed<T> {
                     // Nearly every object has one follower, and the default capacity is four.
                     let followers = LiteMap::with_capacity(1);
                     let since = Instant::now();
-                    Box::new(Entry { followers, latest: None, listed: true, events: 0, since, lapsed: false })
+                    Box::new(Entry {
+                        followers,
+                        latest: None,
+                        listed: true,
+                        events: 0,
+                        since,
+                        lapsed: false,
+                        lapse_notice: LapseNotice::NotGiven,
+                    })
                 };
                 let entry = inner.entries.entry(object.clone()).or_insert_with(new);
                 others.extend(entry.followers.keys().cloned());
@@ -225,7 +259,7 @@ impl<T: Followable> Followed<T> {
                 _ => entry.events != event_count,
             };
             if !newer_event {
-                inner.count_expiry += u64::from(entry.replace(Some(seen.clone())));
+                inner.count_expiry += u64::from(entry.replace(seen.clone()));
             }
             entry.set_baseline(lock, seen, baseline);
             if newer_event { entry.wake() } else { Vec::new() }
@@ -243,7 +277,7 @@ impl<T: Followable> Followed<T> {
             if late && !from_relist {
                 return Vec::new();
             }
-            let lapsed = entry.replace(Some(Lookup::Found(state)));
+            let lapsed = entry.replace(Lookup::Found(state));
             let wake = entry.wake();
             inner.count_expiry += u64::from(lapsed);
             wake
@@ -257,6 +291,37 @@ impl<T: Followable> Followed<T> {
                 inner.entries.values_mut().map(|entry| u64::from(entry.count_expiry(now))).sum::<u64>();
             std::mem::take(&mut inner.count_expiry) + newly_expired
         })
+    }
+
+    /// Whether the object that a lock follows was not renewed in time, by this process's clock.
+    pub(crate) fn has_lapsed(&self, lock: &Key, now: Instant) -> bool {
+        self.locked(|inner| {
+            let entry = inner.followed_by_lock.get(lock).and_then(|object| inner.entries.get(object));
+            entry.is_some_and(|entry| entry.is_expired(LAPSE_MARGIN, now))
+        })
+    }
+
+    /// The followers of the objects that have lapsed since the last call.
+    pub(crate) fn take_lapsed(&self, now: Instant) -> Vec<Key> {
+        self.locked(|inner| {
+            let mut followers = Vec::new();
+            for entry in inner.entries.values_mut() {
+                if entry.lapse_notice == LapseNotice::NotGiven && entry.is_expired(LAPSE_MARGIN, now) {
+                    entry.lapse_notice = LapseNotice::Given;
+                    followers.extend(entry.followers.keys().cloned());
+                }
+            }
+            followers
+        })
+    }
+
+    /// Makes the next renewal of an object wake its followers, because one of them reports a lapse.
+    pub(crate) fn wake_at_renewal(&self, object: &Key) {
+        self.locked(|inner| {
+            if let Some(entry) = inner.entries.get_mut(object) {
+                entry.lapse_notice = LapseNotice::Published;
+            }
+        });
     }
 
     /// Clears the state of an object that could not be parsed. Returns its followers, which must read it
@@ -366,6 +431,11 @@ impl Followable for LeaseView {
             .and_then(|seconds| u64::try_from(seconds).ok())
             .map(Duration::from_secs)
     }
+
+    fn renews(&self, known: &Self) -> bool {
+        (&self.uid, &self.holder, self.acquire_time, self.renew_time)
+            != (&known.uid, &known.holder, known.acquire_time, known.renew_time)
+    }
 }
 
 /// Converts an optional object to a `Lookup`.
@@ -403,6 +473,10 @@ mod tests {
 
         fn lifetime(&self) -> Option<Duration> {
             (self.owner != "nobody").then_some(LIFETIME)
+        }
+
+        fn renews(&self, known: &Self) -> bool {
+            self != known
         }
     }
 
@@ -562,6 +636,26 @@ mod tests {
         assert_eq!(followed.take_expiry_count(later()), 1, "renewed, and expired again");
         followed.apply_event(&key("lease"), test_object(3, "nobody"), false);
         assert_eq!(followed.take_expiry_count(later()), 0);
+    }
+
+    #[test]
+    fn a_lapse_wakes_the_lock_once_and_so_does_the_renewal_that_ends_it() {
+        let followed = followed();
+        let later = || Instant::now() + LIFETIME + LIFETIME;
+        let renew = |version| followed.apply_event(&key("lease"), test_object(version, "a"), false);
+        read(&followed, &Lookup::Found(test_object(1, "a")));
+        assert!(
+            !followed.has_lapsed(&key("lock"), Instant::now()) && followed.has_lapsed(&key("lock"), later())
+        );
+        assert_eq!(followed.take_lapsed(Instant::now()), []);
+        assert_eq!(followed.take_lapsed(later()), [key("lock")]);
+        followed.wake_at_renewal(&key("lease"));
+        read(&followed, &Lookup::Found(test_object(1, "a")));
+        assert_eq!(followed.take_lapsed(later()), [], "reading it again is no renewal");
+        assert_eq!(renew(2), [key("lock")]);
+        followed.cached(&key("lock"), &key("lease"), Clone::clone);
+        assert_eq!(renew(3), []);
+        assert_eq!(followed.take_lapsed(later()), [key("lock")]);
     }
 
     /// With two locks on one Lease, reconciling one does not update the other's baseline.

@@ -12,7 +12,7 @@ use k8s_openapi::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::schedule::next_slot;
+use super::{counter_reading::CounterReading, schedule::next_slot};
 use crate::{
     api::{
         self, BoundaryVerdict, Drill, ProofSchedule, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
@@ -68,6 +68,27 @@ pub(crate) struct TimedExamination {
     pub(super) images: Vec<String>,
     /// The fences per key, if the database issues the lock's epochs and they were read.
     pub(super) keys: Option<api::KeyFences>,
+    pub(super) workers: WorkerFindings,
+}
+
+/// What an examination found out about the lock's workers.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WorkerFindings {
+    /// When the guard last admitted a write with a valid claim.
+    pub(super) last_claim_at: Option<Timestamp>,
+    /// The time after which the claims must be read again, if the spec expects them regularly.
+    pub(super) check_claims_after: Option<Duration>,
+    /// Why the operator cannot terminate a stalled owner.
+    pub(super) cannot_terminate: Option<String>,
+}
+
+/// The time at which an examination was started, and what the status showed then. Another replica may record
+/// later readings while it runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ExaminationStart {
+    pub(super) at: Option<Timestamp>,
+    pub(super) epoch: Option<Epoch>,
+    pub(super) counter: Option<u64>,
 }
 
 /// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
@@ -181,8 +202,14 @@ pub(super) struct ProofRecord {
     pub(super) is_keyed: bool,
     /// The last reading of that guard's fences per key.
     pub(super) keys: Option<api::KeyFences>,
-    /// That guard's highest epoch in the status when the latest examination began.
-    pub(super) epoch_at_start: Option<Epoch>,
+    /// The start of the latest examination.
+    pub(super) start: ExaminationStart,
+    /// The start time of the last examination that ended, with or without a report.
+    pub(super) checked_at: Option<Timestamp>,
+    /// The last reading of the refused-write counter, until the status includes it.
+    pub(super) counter: Option<CounterReading>,
+    /// Whether the last examination read a fence below the one that the status showed at its start.
+    pub(super) found_rollback: bool,
 }
 
 /// A running drill.
@@ -203,15 +230,6 @@ pub(crate) struct UnreportedResults {
     pub(crate) fence: Option<KnownFence>,
     /// The reason why the previous proof is void.
     pub(crate) void: Option<String>,
-}
-
-/// One examination's contribution to the metrics.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExaminationCounts {
-    /// The number of writes refused since the previous examination.
-    pub(crate) refused: u64,
-    /// The result of each probe.
-    pub(crate) probes: Vec<api::ProbeResult>,
 }
 
 /// The record for the boundary's current generation, unless it predates a leadership change.
@@ -283,7 +301,10 @@ impl ProofRecord {
             moved_by: MovedBy::Unknown,
             is_keyed: keys.is_some(),
             keys,
-            epoch_at_start: None,
+            start: ExaminationStart::default(),
+            checked_at: None,
+            counter: None,
+            found_rollback: false,
         }
     }
 
@@ -351,6 +372,16 @@ impl ProofRecord {
             && boundary.spec.service_account.is_some()
         {
             self.withdraw("another operator replica withdrew the proof", Instant::now());
+        }
+    }
+
+    /// Discards an unreported reading of the fence if another replica has recorded a higher fence since that
+    /// examination began. A restore in the same moment would look alike, so the boundary is examined again.
+    pub(super) fn discard_overtaken_fence(&mut self, boundary: &WriteBoundary) {
+        let is_overtaken =
+            |fence: &mut KnownFence| is_rolled_back(boundary, fence.as_ref().map(|(epoch, _)| *epoch));
+        if !self.found_rollback && self.unreported.fence.take_if(is_overtaken).is_some() {
+            self.due = self.due.min(Instant::now() + REEXAMINE_DELAY);
         }
     }
 
@@ -437,14 +468,14 @@ impl ProofRecord {
     }
 
     /// Records an examination. `is_outdated` means that an activation moved the fence after the examination
-    /// began.
+    /// began. Returns the result of each probe.
     pub(super) fn record_examination(
         &mut self,
         boundary: &WriteBoundary,
         mut timed: TimedExamination,
         is_outdated: bool,
         now: Timestamp,
-    ) -> ExaminationCounts {
+    ) -> Vec<api::ProbeResult> {
         let examined = Arc::clone(&timed.examination);
         self.finish_drill(|drill| fill_drill(drill, &timed));
         let generation = boundary.metadata.generation;
@@ -453,8 +484,14 @@ impl ProofRecord {
         // The highest epoch of all keys keeps rising, and another replica may have recorded a later reading.
         // It is news only if it is below one that was recorded before this examination.
         let is_news =
-            if self.is_keyed { timed.keys.is_some() && epoch < self.epoch_at_start } else { !is_outdated };
-        let is_rolled_back = is_news && is_rolled_back(boundary, epoch);
+            if self.is_keyed { timed.keys.is_some() && epoch < self.start.epoch } else { !is_outdated };
+        let is_rolled_back = is_news && epoch < self.start.epoch && is_rolled_back(boundary, epoch);
+        self.found_rollback = is_rolled_back;
+        self.checked_at = self.start.at;
+        let recorded_at_start = self.start.counter;
+        self.counter = examined
+            .refused
+            .map(|value| CounterReading { value: value.min(Epoch::MAX_VALUE), recorded_at_start });
         self.keys = timed.keys.or(self.keys).filter(|_| self.is_keyed);
         if timed.unproven_reason == Some(reason::DRAINING) {
             // A drain is expected after a change of the spec, and must not cause a warning.
@@ -489,7 +526,7 @@ impl ProofRecord {
         self.unreported.refused += refused;
         self.unreported.fence = Some(fence).filter(|_| is_news);
         self.unreported.void = void.or_else(|| self.unreported.void.take());
-        let counts = ExaminationCounts { refused, probes: proof::results(&proof::outcomes(&examined)) };
+        let probes = proof::results(&proof::outcomes(&examined));
         // Examine again soon if the guard was altered, if the examination after a rollback was incomplete, or
         // if a new owner is still taking the fence.
         let is_behind = self.is_behind(self.moved_by, epoch);
@@ -509,11 +546,14 @@ impl ProofRecord {
         } else {
             next_slot(&key_of(boundary), interval(&boundary.spec))
         };
+        if let Some(delay) = timed.workers.check_claims_after {
+            self.due = self.due.min(Instant::now() + delay.max(MIN_EXAMINATION_GAP));
+        }
         self.refused = examined.refused.or(self.refused);
         self.restrict_proof(&timed);
         Arc::make_mut(&mut timed.examination).answers.iter_mut().for_each(ProbeResults::forget_refusals);
         self.last = Some(timed);
-        counts
+        probes
     }
 }
 
@@ -609,6 +649,21 @@ mod tests {
     use super::*;
     use crate::boundary::{Backend, ExamineRequest, memory::Memory, proof::NamedLimit};
 
+    fn timed(examination: Arc<Examination>) -> TimedExamination {
+        TimedExamination {
+            other_guards: Arc::default(),
+            started: Instant::now(),
+            duration: Duration::ZERO,
+            examination,
+            observed: None,
+            voids_proof: false,
+            unproven_reason: None,
+            images: Vec::new(),
+            keys: None,
+            workers: WorkerFindings::default(),
+        }
+    }
+
     #[tokio::test]
     async fn only_a_later_examination_restores_a_withdrawn_proof() {
         let spec =
@@ -616,17 +671,7 @@ mod tests {
         let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
         let passing = Arc::new(Memory::default().examine(&ExamineRequest::default()).await.unwrap());
         let is_proven_by = |record: &mut ProofRecord, started| {
-            let examined = TimedExamination {
-                other_guards: Arc::default(),
-                started,
-                duration: Duration::ZERO,
-                examination: Arc::clone(&passing),
-                observed: None,
-                voids_proof: false,
-                unproven_reason: None,
-                images: Vec::new(),
-                keys: None,
-            };
+            let examined = TimedExamination { started, ..timed(Arc::clone(&passing)) };
             record.record_examination(&boundary, examined, false, Timestamp::now());
             record.findings.proof.is_some()
         };
@@ -658,15 +703,8 @@ mod tests {
         // Returns whether the next examination is early.
         let examine = |record: &mut ProofRecord, applied_floor: Option<u64>| {
             let examined = TimedExamination {
-                other_guards: Arc::default(),
-                started: Instant::now(),
-                duration: Duration::ZERO,
-                examination: Arc::clone(&passing),
-                observed: None,
-                voids_proof: false,
-                unproven_reason: None,
-                images: Vec::new(),
                 keys: applied_floor.map(|applied_floor| api::KeyFences { estimated_count: 0, applied_floor }),
+                ..timed(Arc::clone(&passing))
             };
             record.record_examination(&boundary, examined, false, Timestamp::now());
             record.due <= Instant::now() + REPAIR_DELAY
@@ -687,6 +725,23 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_fence_that_another_replica_raised_during_the_examination_is_not_a_rollback() {
+        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {},
+            "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": {"fence": {"epoch": 8}}}))
+        .unwrap();
+        let mut examination = Memory::default().examine(&ExamineRequest::default()).await.unwrap();
+        examination.fence = Some(Fence { epoch: Epoch::new(7).unwrap(), holder: None });
+        for (epoch_at_start, is_rollback) in [(0, false), (7, false), (8, true)] {
+            let mut record = ProofRecord::from_boundary(&boundary, Timestamp::now());
+            record.start.epoch = Epoch::new(epoch_at_start).ok();
+            record.record_examination(&boundary, timed(examination.clone().into()), false, Timestamp::now());
+            record.discard_overtaken_fence(&boundary);
+            assert_eq!(record.unreported.fence.is_some(), is_rollback, "{epoch_at_start}");
+            assert!(is_rollback || record.due <= Instant::now() + REEXAMINE_DELAY, "it is read again");
+        }
+    }
+
+    #[tokio::test]
     async fn an_incomplete_examination_keeps_a_proof_only_together_with_its_limits() {
         let boundary: WriteBoundary =
             serde_json::from_value(json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
@@ -694,17 +749,7 @@ mod tests {
             .unwrap();
         let mut record = ProofRecord::from_boundary(&boundary, Timestamp::now());
         let mut after = |found: &Examination, voids_proof| {
-            let examined = TimedExamination {
-                other_guards: Arc::default(),
-                started: Instant::now(),
-                duration: Duration::ZERO,
-                examination: found.clone().into(),
-                observed: None,
-                voids_proof,
-                unproven_reason: None,
-                images: Vec::new(),
-                keys: None,
-            };
+            let examined = TimedExamination { voids_proof, ..timed(found.clone().into()) };
             record.record_examination(&boundary, examined, false, Timestamp::now());
             (
                 record.findings.proof.is_some(),

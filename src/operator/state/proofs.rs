@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -19,20 +19,26 @@ use super::{
     interner::Interner,
     observed_writes,
     proof_record::{
-        ExaminationCounts, KnownFence, MAX_FAILURE, MIN_EXAMINATION_GAP, ProofRecord, RunningDrill,
-        StatusDigest, TimedExamination, UnreportedResults, current_record, fence_epoch, interval,
-        is_equivalent, proof_to_publish, refresh_interval, reports_fault, verdict_and_reason,
+        ExaminationStart, KnownFence, MAX_FAILURE, MIN_EXAMINATION_GAP, ProofRecord, RunningDrill,
+        StatusDigest, TimedExamination, UnreportedResults, WorkerFindings, current_record, fence_epoch,
+        interval, is_equivalent, proof_to_publish, refresh_interval, reports_fault, verdict_and_reason,
     },
 };
 use crate::{
-    api::{self, Drill, WriteBoundary, WriteBoundaryStatus},
+    api::{
+        self, BoundaryStatusAdditions, Drill, LimitName, ShortDuration, WriteBoundary, WriteBoundaryStatus,
+        conditions::{boundary as on_boundary, is_false},
+    },
     boundary::{
-        Backend, BackendError, ExamineError, ExamineRequest, Fence, MovedBy, Owner, Urgency,
-        proof::{Examination, OtherGuard},
+        Backend, BackendError, ExamineError, ExamineRequest, Fence, MovedBy, Owner, Report, Urgency,
+        proof::{Examination, NamedLimit, OtherGuard},
     },
     operator::objects::key::{Key, SpecVersion, key_of, spec_version},
-    text::shorten,
-    verdict::evidence::BoundaryFindings,
+    text::{shorten, truncate_to_seconds},
+    verdict::{
+        claims::{self, Claims},
+        evidence::BoundaryFindings,
+    },
 };
 
 /// The maximum number of concurrent examinations. It is high because those that wait for an unresponsive
@@ -52,6 +58,8 @@ pub(crate) struct ExaminationJob {
     pub(crate) moved_by: MovedBy,
     /// Whether the boundary's database issues the lock's epochs. `None` if the lock is missing or malformed.
     pub(crate) is_keyed: Option<bool>,
+    /// `spec.expectClaimsEvery`.
+    pub(crate) expect_claims_every: Option<ShortDuration>,
     /// The examination's timeout.
     pub(crate) timeout: Duration,
     /// Whether the specs that these parameters come from are unchanged. Asked after the backend's queue.
@@ -135,15 +143,25 @@ impl Proofs {
             .map_or_else(Vec::new, |examined| examined.images.clone())
     }
 
-    /// Collects a finished examination and starts one if it is due. Returns the counts for the metrics and
-    /// the requeue delay.
+    /// Collects a finished examination and starts one if it is due. Returns the finished one's probe results
+    /// and the requeue delay.
     pub(crate) fn drive(
         &self,
         boundary: &WriteBoundary,
-        ExaminationJob { backend, owner, revoked, pod_namespace, moved_by, is_keyed, timeout, is_current }: ExaminationJob,
+        ExaminationJob {
+            backend,
+            owner,
+            revoked,
+            pod_namespace,
+            moved_by,
+            is_keyed,
+            expect_claims_every,
+            timeout,
+            is_current,
+        }: ExaminationJob,
         now: Timestamp,
         wake: impl FnOnce() + Send + 'static,
-    ) -> (Option<ExaminationCounts>, Duration) {
+    ) -> (Option<Vec<api::ProbeResult>>, Duration) {
         let key = key_of(boundary);
         let version = spec_version(boundary);
         let mut records = self.records.lock();
@@ -151,7 +169,8 @@ impl Proofs {
         entry.reset_if_outdated(boundary, now);
         entry.follow_epoch_source(is_keyed);
         entry.adopt_withdrawal(boundary);
-        let mut counts = None;
+        entry.discard_overtaken_fence(boundary);
+        let mut probes = None;
         let job_id = (version, entry.round);
         match self.jobs.peek(&key, &job_id) {
             Some(Progress::Done(None)) => {
@@ -160,7 +179,8 @@ impl Proofs {
             }
             Some(Progress::Done(Some(examined))) => {
                 let is_outdated = self.fence_after(&key, Some(examined.started)).is_some();
-                counts = Some(entry.record_examination(boundary, examined, is_outdated, now));
+                probes = Some(entry.record_examination(boundary, examined, is_outdated, now));
+                entry.discard_overtaken_fence(boundary);
                 entry.round += 1;
                 self.jobs.forget(&key);
             }
@@ -170,18 +190,19 @@ impl Proofs {
                 }
                 entry.finish_drill(|drill| drill.failure = Some(shorten(&cause, MAX_FAILURE)));
                 entry.failure = Some(cause);
+                entry.checked_at = entry.start.at;
                 if entry.needs_reexamination && !self.jobs.is_running(&key) {
                     // The store has changed since the failure, so the backoff ends.
                     self.jobs.forget(&key);
                 } else if !wait.is_zero() && entry.pending_drill(boundary).is_none() {
-                    return (counts, wait);
+                    return (probes, wait);
                 }
             }
             Some(Progress::Running) => {
                 if entry.pending_drill(boundary).is_some() || moved_by.floor() > entry.moved_by.floor() {
                     entry.hurry();
                 }
-                return (counts, timeout);
+                return (probes, timeout);
             }
             None => {}
         }
@@ -190,7 +211,7 @@ impl Proofs {
             // running one, because both would use the same canary.
             entry.hurry();
             if self.jobs.is_running(&key) {
-                return (counts, timeout);
+                return (probes, timeout);
             }
             let generation = boundary.metadata.generation;
             let started = Instant::now();
@@ -211,11 +232,11 @@ impl Proofs {
         }
         let wait = entry.due.saturating_duration_since(Instant::now());
         if !wait.is_zero() {
-            return (counts, wait);
+            return (probes, wait);
         }
         if self.jobs.is_running(&key) {
             // The running examination predates a spec or leadership change. Its end requeues this boundary.
-            return (counts, timeout);
+            return (probes, timeout);
         }
         let status = boundary.status.as_ref();
         let is_known = status.is_some_and(|status| status.fence.is_some() || status.proof.is_some());
@@ -223,7 +244,12 @@ impl Proofs {
         let is_activated = fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         // Any change from here on triggers another examination.
         entry.needs_reexamination = false;
-        entry.epoch_at_start = status.filter(|status| status.keys.is_some()).and_then(fence_epoch);
+        entry.start = ExaminationStart {
+            at: Some(now),
+            // The highest epoch of all keys cannot be compared with the fence of another kind of guard.
+            epoch: status.filter(|status| !entry.is_keyed || status.keys.is_some()).and_then(fence_epoch),
+            counter: status.and_then(|status| status.guard_counter),
+        };
         let examine_request = ExamineRequest {
             repair: entry.findings.guard_altered.is_some(),
             is_known,
@@ -236,10 +262,11 @@ impl Proofs {
         entry.dequeue = CancellationToken::new();
         let queueing = Queueing { urgency: entry.urgency, dequeue: entry.dequeue.clone(), is_current };
         let runner = Arc::clone(&self.runner);
-        let work =
-            move || async move { runner.examine(&*backend, &examine_request, queueing, timeout, now).await };
+        let work = move || async move {
+            runner.examine(&*backend, &examine_request, queueing, expect_claims_every, timeout, now).await
+        };
         self.jobs.get_or_start(&key, &(entry.version.clone(), entry.round), work, wake);
-        (counts, timeout)
+        (probes, timeout)
     }
 
     /// The evidence for a boundary's verdict.
@@ -348,6 +375,39 @@ impl Proofs {
             .map(|examined| Arc::clone(&examined.examination))
     }
 
+    /// The last reading of the guard's refused-write counter, unless the status has this one or a later one.
+    pub(crate) fn counter(&self, boundary: &WriteBoundary) -> Option<u64> {
+        let recorded = boundary.status.as_ref().and_then(|status| status.guard_counter);
+        let reading = current_record(&self.records.lock(), boundary)?.counter?;
+        reading.supersedes(recorded).then_some(reading.value)
+    }
+
+    /// Whether the operator can terminate a stalled owner, or why it cannot. `None` unless the last
+    /// examination found that out.
+    pub(crate) fn can_terminate(&self, boundary: &WriteBoundary) -> Option<Result<(), String>> {
+        let records = self.records.lock();
+        let last = current_record(&records, boundary)?.last.as_ref()?;
+        let fault = last.workers.cannot_terminate.clone().map(Err);
+        fault.or_else(|| last.examination.unfinished.is_none().then_some(Ok(())))
+    }
+
+    /// The next `status.checkedAt` and `status.lastClaimAt`. Neither is a reason to write the status.
+    pub(crate) fn times(
+        &self,
+        boundary: &WriteBoundary,
+        recorded: &BoundaryStatusAdditions,
+    ) -> BoundaryStatusAdditions {
+        let records = self.records.lock();
+        let record = current_record(&records, boundary);
+        let time = |at: Option<Timestamp>| at.map(|at| Time(truncate_to_seconds(at)));
+        let last_claim_at = record.and_then(|record| record.last.as_ref()?.workers.last_claim_at);
+        BoundaryStatusAdditions {
+            checked_at: time(record.and_then(|record| record.checked_at))
+                .or_else(|| recorded.checked_at.clone()),
+            last_claim_at: time(last_claim_at).or_else(|| recorded.last_claim_at.clone()),
+        }
+    }
+
     /// The last drill. Every active replica runs a requested drill, and the first recorded result wins.
     /// Otherwise they would overwrite each other indefinitely.
     pub(crate) fn drill(&self, boundary: &WriteBoundary) -> Option<Drill> {
@@ -402,6 +462,10 @@ impl Proofs {
             record.published_at = status.proof.as_ref().map(|proof| proof.proven_at.0);
             record.last_recorded = Some(StatusDigest::new(status));
             record.conflict = None;
+            let recorded = status.guard_counter;
+            record
+                .counter
+                .take_if(|reading| recorded == Some(reading.value) || !reading.supersedes(recorded));
         }
     }
 
@@ -428,6 +492,8 @@ impl Proofs {
         if last_recorded == Some(&recorded_as) {
             return true;
         }
+        let is_unreachable =
+            |status: &WriteBoundaryStatus| is_false(&status.conditions, on_boundary::REACHABLE);
         let theirs = recorded_as.verdict;
         let fence = recorded_as.fence;
         let own = verdict_and_reason(next);
@@ -437,7 +503,8 @@ impl Proofs {
             && last_recorded.is_some_and(|last_recorded| fence < last_recorded.fence);
         let is_repeated = reports_fault(recorded)
             && last_recorded.is_some_and(|last_recorded| last_recorded.verdict == own);
-        if theirs == own && !is_equivalent(recorded, next) && !rolled_back {
+        let reports_outage = is_unreachable(next) && !is_unreachable(recorded);
+        if theirs == own && (reports_outage || !is_equivalent(recorded, next)) && !rolled_back {
             return true;
         }
         let proven = recorded
@@ -522,6 +589,7 @@ impl Runner {
         backend: &dyn Backend,
         request: &ExamineRequest,
         Queueing { urgency, dequeue, is_current }: Queueing,
+        expect_claims_every: Option<ShortDuration>,
         timeout: Duration,
         now: Timestamp,
     ) -> Result<Option<TimedExamination>, JobFailure> {
@@ -536,6 +604,12 @@ impl Runner {
         let started = Instant::now();
         match tokio::time::timeout(timeout, report).await {
             Ok(Ok(mut report)) => {
+                let workers = WorkerFindings {
+                    check_claims_after: expect_claims_every
+                        .and_then(|expected| check_claims(&mut report, expected, now)),
+                    last_claim_at: report.last_claim_at,
+                    cannot_terminate: report.cannot_terminate.take(),
+                };
                 let others = std::mem::take(&mut report.examination.others);
                 Ok(Some(TimedExamination {
                     started,
@@ -547,6 +621,7 @@ impl Runner {
                     unproven_reason: report.unproven_reason,
                     images: report.images,
                     keys: report.keys,
+                    workers,
                 }))
             }
             Ok(Err(error)) => Err(JobFailure {
@@ -554,6 +629,27 @@ impl Runner {
                 ..error.to_string().into()
             }),
             Err(_) => Err(BackendError::TimedOut(timeout).to_string().into()),
+        }
+    }
+}
+
+/// The time between two examinations while claims are overdue.
+const OVERDUE_CLAIMS_POLL: Duration = Duration::from_mins(1);
+
+/// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
+/// again. An incomplete examination may not have read them, and keeps the earlier limits.
+fn check_claims(report: &mut Report, expected: ShortDuration, now: Timestamp) -> Option<Duration> {
+    if report.examination.unfinished.is_some() {
+        return None;
+    }
+    match claims::assess(expected, report.last_claim_at, now) {
+        Claims::Recent(remaining) => Some(remaining),
+        Claims::Overdue(detail) => {
+            let limits = &mut report.examination.limits;
+            if limits.iter().all(|limit| limit.name != LimitName::NoClaimSeen) {
+                limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail });
+            }
+            Some(OVERDUE_CLAIMS_POLL)
         }
     }
 }
@@ -586,6 +682,7 @@ mod tests {
         let timeout = Duration::from_mins(1);
         let drive = || {
             let work = ExaminationJob {
+                expect_claims_every: None,
                 is_current: Box::new(|| true),
                 backend: Arc::new(db.clone()),
                 owner: None,
@@ -655,6 +752,7 @@ mod tests {
         let key = key_of(&boundary);
         let drive = async |is_current: bool| {
             let work = ExaminationJob {
+                expect_claims_every: None,
                 is_current: Box::new(move || is_current),
                 backend: Arc::new(Congested(db.clone())),
                 owner: None,
@@ -758,6 +856,7 @@ mod tests {
             proofs.records.lock().get_mut(&key).into_iter().for_each(|record| record.due = Instant::now());
             for _ in 0..2 {
                 let work = ExaminationJob {
+                    expect_claims_every: None,
                     is_current: Box::new(|| true),
                     backend: Arc::new(db.clone()),
                     owner: None,

@@ -1,8 +1,6 @@
 //! All status writes. Each is a PUT of the status subresource with a resourceVersion, because a forced
 //! server-side apply would let a stale writer win.
 
-use std::sync::Arc;
-
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{DynamicObject, PostParams},
@@ -11,7 +9,10 @@ use kube::{
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    api::{FencedLock, FencedLockStatus, WriteBoundary, WriteBoundaryStatus},
+    api::{
+        BoundaryAdditions, Extended, FencedLock, FencedLockStatus, LockAdditions, WriteBoundary,
+        WriteBoundaryStatus,
+    },
     operator::{
         error::{ApiRequest, Error},
         objects::key::Key,
@@ -41,9 +42,10 @@ pub(crate) async fn record_lock(
     client: &Client,
     lock: &FencedLock,
     status: FencedLockStatus,
-) -> Result<Arc<FencedLock>, Error> {
-    let next = FencedLock { status: Some(status), ..lock.clone() };
-    put(client, "fencedlocks.fencedlock.dev/status", &next).await.map(Arc::new)
+    additions: LockAdditions,
+) -> Result<Extended<FencedLock>, Error> {
+    let object = FencedLock { status: Some(status), ..lock.clone() };
+    put(client, "fencedlocks.fencedlock.dev/status", &Extended { object, additions }).await
 }
 
 /// Replaces the status of this version of a boundary. Returns the updated boundary.
@@ -54,9 +56,10 @@ pub(crate) async fn record_boundary(
     client: &Client,
     boundary: &WriteBoundary,
     status: WriteBoundaryStatus,
-) -> Result<WriteBoundary, Error> {
-    let next = WriteBoundary { status: Some(status), ..boundary.clone() };
-    put(client, "writeboundaries.fencedlock.dev/status", &next).await
+    additions: BoundaryAdditions,
+) -> Result<Extended<WriteBoundary>, Error> {
+    let object = WriteBoundary { status: Some(status), ..boundary.clone() };
+    put(client, "writeboundaries.fencedlock.dev/status", &Extended { object, additions }).await
 }
 
 /// Reads a malformed object from the API server as a `DynamicObject`.
@@ -71,7 +74,8 @@ pub(crate) async fn get_raw<K: Resource<DynamicType = ()>>(
     api.get_opt(name).await.map_err(|error| request.classify(&error))
 }
 
-/// Sets the given status fields of a malformed object and leaves the others unchanged.
+/// Sets the given status fields of a malformed object, removes those that are null, and leaves the others
+/// unchanged.
 pub(crate) async fn record_raw<K: Resource<DynamicType = ()>>(
     client: &Client,
     mut object: DynamicObject,
@@ -91,6 +95,7 @@ pub(crate) async fn record_raw<K: Resource<DynamicType = ()>>(
         before.clone().filter(serde_json::Value::is_object).unwrap_or_else(|| serde_json::json!({}));
     if let (Some(status), serde_json::Value::Object(fields)) = (status.as_object_mut(), fields) {
         status.extend(fields);
+        status.retain(|_, value| !value.is_null());
     }
     if before.as_ref() == Some(&status) {
         return Ok(());

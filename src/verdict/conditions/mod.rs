@@ -4,6 +4,7 @@ pub(crate) mod boundary;
 mod compat;
 mod epoch_active;
 mod facts;
+pub(crate) mod health;
 pub(crate) mod keyed;
 pub(crate) mod lock;
 mod owner;

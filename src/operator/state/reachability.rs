@@ -1,0 +1,73 @@
+//! Decides from the results of a store's polls whether it is reachable. Pure: the caller passes the time.
+
+use std::time::{Duration, Instant};
+
+/// How long a store may fail to answer before it is reported. A single refused connection is not reported. A
+/// store is polled every 10 s with a timeout of 8 s, so an outage is reported within about 20 s.
+const TOLERANCE: Duration = Duration::from_secs(15);
+
+/// The recent poll results of one boundary.
+#[derive(Debug)]
+pub(crate) struct Reachability {
+    /// The time of the last answer, or of the start of polling.
+    answered_at: Instant,
+    state: Option<Result<(), String>>,
+}
+
+impl Reachability {
+    pub(crate) const fn new(now: Instant) -> Self {
+        Self { answered_at: now, state: None }
+    }
+
+    /// Whether the store answers, or the first error of its outage. `None` until that is known.
+    pub(crate) fn state(&self) -> Option<Result<(), String>> {
+        self.state.clone()
+    }
+
+    /// Whether the store is known not to answer.
+    pub(crate) const fn is_down(&self) -> bool {
+        matches!(self.state, Some(Err(_)))
+    }
+
+    /// Records the result of a poll, and returns whether the state has changed.
+    pub(crate) fn record(&mut self, result: Result<(), String>, now: Instant) -> bool {
+        if result.is_ok() {
+            self.answered_at = now;
+        } else if self.is_down() || now.duration_since(self.answered_at) < TOLERANCE {
+            return false;
+        }
+        let has_changed = self.state.as_ref() != Some(&result);
+        self.state = Some(result);
+        has_changed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_is_reported_once_and_a_single_failure_is_not() {
+        let start = Instant::now();
+        let mut reachability = Reachability::new(start);
+        let (up, down) = (Some(Ok(())), Some(Err("refused".to_owned())));
+        for (second, error, has_changed, state) in [
+            (0, Some("refused"), false, None),
+            (10, None, true, up.clone()),
+            (20, Some("refused"), false, up.clone()),
+            (30, None, false, up.clone()),
+            (40, Some("refused"), false, up.clone()),
+            (50, Some("refused"), true, down.clone()),
+            (68, Some("timeout"), false, down),
+            (70, None, true, up),
+        ] {
+            let result = error.map_or(Ok(()), |error: &str| Err(error.to_owned()));
+            assert_eq!(
+                reachability.record(result, start + Duration::from_secs(second)),
+                has_changed,
+                "{second}"
+            );
+            assert_eq!(reachability.state(), state, "at {second} s");
+        }
+    }
+}

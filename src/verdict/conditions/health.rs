@@ -1,0 +1,123 @@
+//! The conditions that describe the present without changing the verdict: `Reachable`, `CanTerminateOwner`
+//! and `LeaseRenewed`.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+
+use crate::{
+    api::{
+        WriteBoundary,
+        conditions::{Finding, Truth, boundary as on_boundary, find, is_false, lock as on_lock, reason},
+    },
+    epoch::term::LeaseView,
+    text::{and_more, shorten},
+    verdict::evidence::Evidence,
+};
+
+/// What this process knows about a boundary's store. `None` means that it has no result yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoreHealth {
+    /// Whether the store answers, or the error with which it stopped.
+    pub(crate) answers: Option<Result<(), String>>,
+    /// Whether the operator can terminate a stalled owner, or why it cannot.
+    pub(crate) can_terminate: Option<Result<(), String>>,
+}
+
+/// The conditions of a boundary. Those without a result stay as they are recorded.
+pub(crate) fn of_boundary(
+    boundary: &WriteBoundary,
+    evidence: &Evidence,
+    health: &StoreHealth,
+) -> Vec<Finding> {
+    let reachable = match &health.answers {
+        Some(Ok(())) => Some(store_answers()),
+        Some(Err(error)) => {
+            let message = format!(
+                "the store does not answer the operator ({}): check the server and the network. The last \
+                 proof counts until spec.proof.maxAge",
+                shorten(error, 240)
+            );
+            Some(Finding::new(on_boundary::REACHABLE, false, reason::STORE_UNREACHABLE, message))
+        }
+        None => known_reachability(boundary, evidence),
+    };
+    let can_terminate = match &health.can_terminate {
+        Some(Ok(())) => None,
+        Some(Err(cause)) => Some(Finding::new(
+            on_boundary::CAN_TERMINATE_OWNER,
+            false,
+            reason::TERMINATION_UNAVAILABLE,
+            cause,
+        )),
+        None => recorded(boundary, on_boundary::CAN_TERMINATE_OWNER),
+    };
+    reachable.into_iter().chain(can_terminate).collect()
+}
+
+/// The conditions that a lock takes over from the statuses of its boundaries.
+pub(crate) fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Finding> {
+    let stores: Vec<_> = boundaries
+        .iter()
+        .filter(|(_, boundary, _)| boundary.spec.type_.kind().is_outside_cluster)
+        .map(|(name, boundary, evidence)| (*name, known_reachability(boundary, evidence)))
+        .collect();
+    let all_answer = !stores.is_empty() && stores.iter().all(|(_, finding)| finding.is_some());
+    let reachable = first_fault(stores).or_else(|| {
+        let message = "the store of every write boundary answers the operator";
+        all_answer.then(|| Finding::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
+    });
+    let can_terminate = boundaries
+        .iter()
+        .map(|(name, boundary, _)| (*name, recorded(boundary, on_boundary::CAN_TERMINATE_OWNER)));
+    reachable.into_iter().chain(first_fault(can_terminate)).collect()
+}
+
+/// The first false condition, with the name of its boundary and the number of others.
+fn first_fault<'a>(findings: impl IntoIterator<Item = (&'a str, Option<Finding>)>) -> Option<Finding> {
+    let mut faults = findings.into_iter().filter_map(|(name, finding)| {
+        Some((name, finding.filter(|finding| finding.status == Truth::False)?))
+    });
+    let (name, first) = faults.next()?;
+    let message = format!("write boundary {name:?}: {}{}", first.message, and_more(faults.count()));
+    Some(Finding { message, ..first })
+}
+
+/// The recorded `Reachable` condition. Until there is one, an examination shows that the store answers.
+fn known_reachability(boundary: &WriteBoundary, evidence: &Evidence) -> Option<Finding> {
+    let was_examined = matches!(evidence, Evidence::Seen(findings) if findings.examined);
+    recorded(boundary, on_boundary::REACHABLE)
+        .or_else(|| (was_examined && boundary.spec.type_.kind().is_outside_cluster).then(store_answers))
+}
+
+fn store_answers() -> Finding {
+    Finding::new(on_boundary::REACHABLE, true, reason::STORE_ANSWERS, "the store answers the operator")
+}
+
+fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<Finding> {
+    let condition = find(&boundary.status.as_ref()?.conditions, type_)?;
+    Some(Finding::new(
+        type_,
+        Truth::of(&condition.status),
+        reason::known(&condition.reason)?,
+        &condition.message,
+    ))
+}
+
+/// The `LeaseRenewed` condition, if the Lease has a holder. `has_lapsed` means that this process has seen no
+/// renewal for longer than the Lease lasts.
+pub(crate) fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) -> Option<Finding> {
+    let holder = lease.holder.as_ref().ok()?.as_ref()?;
+    let since = lease.renew_time.or(lease.acquire_time).map(|at| format!(" since {at}")).unwrap_or_default();
+    let stopped = format!(
+        "{:?} has not renewed its Lease{since}, so it has probably ended or stalled. It keeps its grant until \
+         another candidate takes over: check that one is running",
+        shorten(holder.as_str(), 80)
+    );
+    // The message identifies the renewal, so a process that has only just started keeps the recorded finding.
+    let is_recorded = is_false(before, on_lock::LEASE_RENEWED)
+        && find(before, on_lock::LEASE_RENEWED).is_some_and(|condition| condition.message == stopped);
+    Some(if has_lapsed || is_recorded {
+        Finding::new(on_lock::LEASE_RENEWED, false, reason::RENEWALS_STOPPED, stopped)
+    } else {
+        Finding::new(on_lock::LEASE_RENEWED, true, reason::RENEWING, "the holder renews its Lease")
+    })
+}
