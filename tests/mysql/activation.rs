@@ -139,6 +139,8 @@ async fn every_kind_of_write_is_refused() {
             "{statement}"
         );
     }
+    // The limit may apply to the guard's own reads.
+    assert_eq!(former.code(&format!("set sql_select_limit = 0; {INSERT}")).await, NOT_OWNER);
     // MySQL considers any text equal to the number 0, and most collations ignore case and trailing spaces.
     assert_eq!(unclaimed.code(&format!("set @fencedlock_claim = 0; {INSERT}")).await, NO_CLAIM);
     for similar in [claim(2).replace("pod", "POD"), claim(2) + " "] {

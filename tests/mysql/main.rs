@@ -13,12 +13,16 @@
 
 mod activation;
 mod bypass;
+mod catalogue;
 #[path = "../support/mod.rs"]
 mod common;
 mod init;
 mod installation;
 mod keys;
+mod privileges;
 mod proof;
 mod servers;
 mod shared;
+mod snapshot;
 mod support;
+mod upgrade;

@@ -46,22 +46,13 @@ async fn each_defect_of_the_guard_fails_a_probe() {
     let server = Server::new();
     for (original, defect, probe) in [
         (" lock in share mode", "", "RaceRefused"),
-        ("not (admitted <=> offered)", "admitted <> offered", "NobodyRefused"),
-        (
-            "not (admitted <=> offered)",
-            "not (substring_index(admitted, '@', 1) <=> substring_index(offered, '@', 1))",
-            "ForeignClaimRefused",
-        ),
-        ("if not (false) then", "if false then", "MissingClaimRefused"),
+        ("<=> offered", "= offered", "NobodyRefused"),
+        ("<=> offered", "like concat(substring_index(offered, '@', 1), '@%') is true", "ForeignClaimRefused"),
+        ("not (false)", "false", "MissingClaimRefused"),
         ("end while", "set rest = ''; end while", "StaleRefused"),
         ("not (admitted <=> offered)", "true", "CurrentAccepted"),
         // The canary has another lock, so only the probes of the real table find this.
-        (
-            "signal sqlstate 'FL002' set mysql_errno = 30002, message_text = 'fencedlock: this write is not from \
-             the owner of lock team/a'",
-            "do 0",
-            "StaleRefused",
-        ),
+        ("'fencedlock: this write is not from the owner of lock team/a'", "null", "StaleRefused"),
     ] {
         let backend = server.enforcing().with_defect(original, defect);
         activate(&backend, 2).await;

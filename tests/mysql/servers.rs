@@ -22,7 +22,7 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
     assert_unsupported(&backend, "MyISAM").await;
     server.sql("alter table app.t engine = InnoDB; set global binlog_format = 'STATEMENT'");
     assert_unsupported(&backend, "binlog_format").await;
-    server.sql("set global binlog_format = 'MIXED'; create view app.v as select * from app.t");
+    server.sql("set global binlog_format = 'ROW'; create view app.v as select * from app.t");
     let view = json!({"tables": [{"schema": "app", "name": "v"}]});
     assert_unsupported(&server.backend(&boundary("Observe", view)), "is a view").await;
     assert_eq!(server.triggers(), "0");
@@ -78,12 +78,21 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     })
     .await;
 
-    primary.sql(&format!(
-        "set global rpl_semi_sync_{source}_timeout = 3600000, rpl_semi_sync_{source}_enabled = 1"
-    ));
+    let (timeout, waits) =
+        (format!("rpl_semi_sync_{source}_timeout"), format!("rpl_semi_sync_{source}_wait_no_{copy}"));
+    let safe = format!("set global {timeout} = 4294967295, {waits} = 1");
+    primary.sql(&format!("{safe}, rpl_semi_sync_{source}_enabled = 1"));
     replica.sql("stop replica; start replica");
     eventually("the replica to acknowledge", async || limits(&examine(&backend).await).is_empty()).await;
     prove(&backend).await;
+    for setting in [format!("{timeout} = default"), format!("{waits} = 0")] {
+        primary.sql(&format!("set global {setting}"));
+        let report = examine(&backend).await;
+        assert_eq!(limits(&report), ["FailoverMayForget"], "{setting}");
+        let detail = &report.examination.limits[0].detail;
+        assert!(detail.contains(&timeout) && detail.contains(&waits), "{detail}");
+        primary.sql(&safe);
+    }
 
     // Even an activation that changes nothing waits, because an earlier one may have been interrupted.
     replica.sql("stop replica");

@@ -1,6 +1,7 @@
 //! Tables that other users and other locks write too.
 
 use fencedlock::boundary::{Activation, Backend};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
 use crate::support::*;
@@ -94,6 +95,50 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
 
     prove(&server.backend(&shared("Enforce", "t"))).await;
     assert_eq!(former.code("insert into app.later (v) values ('x')").await, OK);
+}
+
+#[tokio::test]
+async fn only_a_writers_valid_claim_dates_the_last_claim() {
+    let server = Server::new();
+    let kinds = [
+        (boundary("Observe", json!({})), false),
+        (boundary("Enforce", json!({})), false),
+        (shared("Enforce", "t"), true),
+    ];
+    for (declared, has_keys) in kinds {
+        let backend = server.backend(&declared).with_database_epochs(Some(has_keys));
+        let current = if has_keys {
+            examine(&backend).await;
+            server.session("worker").await.take("team/a", "k").await
+        } else {
+            activate(&backend, 2).await;
+            claim(2)
+        };
+        let claims = format!("fencedlock.{}", server.sql("show tables from fencedlock like 'claims%'"));
+        server.sql(&format!("delete from {claims} where writers is not null"));
+        examine(&backend).await;
+        server.worker(1).await.code(INSERT).await;
+        assert_eq!(server.claiming("web", &current).await.code(INSERT).await, OK);
+        assert_eq!(examine(&backend).await.last_claim_at, None);
+
+        // The record is moved 30 hours back. Its time is in the UUID, in units of 100 ns.
+        assert_eq!(server.claiming("worker", &current).await.code(INSERT).await, OK);
+        let id = server.sql(&format!("select id from {claims} where writers is not null"));
+        let ticks = u64::from_str_radix(&[&id[19..22], &id[13..17], &id[4..12]].concat(), 16).unwrap();
+        let time = format!("{:015x}", ticks - 30 * 3600 * 10_000_000 - 600_000_000);
+        let older = format!("{}{}-{}-1{}{}", &id[..4], &time[7..], &time[3..7], &time[..3], &id[22..]);
+        server.sql(&format!("update {claims} set id = '{older}' where id = '{id}'"));
+        for _ in 0..2 {
+            let age = Timestamp::now().duration_since(examine(&backend).await.last_claim_at.unwrap());
+            assert_eq!(age.as_hours(), 30);
+        }
+
+        let before = Timestamp::now() - SignedDuration::from_mins(1);
+        assert_eq!(server.claiming("worker", &current).await.code(INSERT).await, OK);
+        let last = examine(&backend).await.last_claim_at.unwrap();
+        assert!((before..=Timestamp::now()).contains(&last), "{last}");
+        assert_eq!(server.sql(&format!("select count(writers) from {claims}")), "1");
+    }
 }
 
 #[test]

@@ -49,10 +49,10 @@ fn program() -> PathBuf {
 }
 
 /// Runs a command, and returns its output.
-pub fn output(command: &mut Command, input: &str) -> String {
+pub fn output(command: &mut Command, input: impl AsRef<[u8]>) -> String {
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    child.stdin.take().unwrap().write_all(input.as_ref()).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -102,7 +102,11 @@ pub struct Server {
 impl Server {
     /// Starts a server, and gives the operator the privileges that `guard print` lists for all of `app`.
     pub fn new() -> Self {
-        let server = Self::start(&[]);
+        Self::with_options(&[])
+    }
+
+    pub fn with_options(options: &[&str]) -> Self {
+        let server = Self::start(options);
         let users =
             ["admin", "fencedlock", "worker", "web"].map(|user| format!("{user} identified by '{user}'"));
         server.sql(&format!(
@@ -114,6 +118,7 @@ impl Server {
         let all =
             boundary("Observe", json!({"tables": null, "sharedTables": [{"schema": "app", "name": "*"}]}));
         server.grant(&all, &["--database-epochs"]);
+        server.sql("drop schema fencedlock");
         server
     }
 
@@ -185,10 +190,21 @@ impl Server {
         output(&mut self.client(), script).trim().to_owned()
     }
 
+    /// Loads a dump, which need not be text.
+    pub fn load(&self, dump: &[u8]) {
+        output(&mut self.client(), dump);
+    }
+
+    /// Runs a script as another user than root.
+    pub fn sql_as(&self, user: &str, script: &str) -> String {
+        let login = [format!("--user={user}"), format!("--password={user}")];
+        output(self.client().args(login), script).trim().to_owned()
+    }
+
     /// Applies only the grants of a boundary's set-up script.
     pub fn grant(&self, boundary: &Value, flags: &[&str]) {
         let script = print(boundary, flags);
-        self.sql(&script.lines().filter(|line| line.starts_with("grant ")).collect::<Vec<_>>().join("\n"));
+        self.sql(script.split_once("-- The operator does the rest").unwrap().0);
     }
 
     pub fn url(&self, user: &str) -> String {
@@ -263,6 +279,19 @@ impl Session {
         self.try_text(sql).await.err().unwrap_or(OK)
     }
 
+    /// The SQLSTATE and message of the error, if there is one.
+    pub async fn refusal(&mut self, sql: &str) -> Option<String> {
+        let error = self.0.execute(AssertSqlSafe(sql.to_owned())).await.err()?;
+        let error = error.as_database_error().unwrap();
+        Some(format!("{} {}", error.code().unwrap(), error.message()))
+    }
+
+    /// Takes a key of a lock, and returns its claim.
+    pub async fn take(&mut self, lock: &str, key: &str) -> String {
+        let ticket = self.text(&format!("call fencedlock.ticket('{lock}')")).await;
+        self.text(&format!("call fencedlock.take_key('{lock}', {ticket}, '{key}')")).await
+    }
+
     pub async fn claim(&mut self, claim: &str) {
         self.text(&format!("set @fencedlock_claim = '{}'", claim.replace('\\', "\\\\").replace('\'', "''")))
             .await;
@@ -310,7 +339,7 @@ pub fn fencedlock() -> Command {
 pub fn print(boundary: &Value, flags: &[&str]) -> String {
     output(
         fencedlock().args(["guard", "print", "-", "--operator-role", "fencedlock"]).args(flags),
-        &boundary.to_string(),
+        boundary.to_string(),
     )
 }
 

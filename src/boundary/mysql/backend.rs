@@ -1,6 +1,6 @@
 //! The `Backend` implementation.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -20,7 +20,7 @@ use crate::{
     api::{GuardMode, WriteBoundary},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback},
         error::BackendError,
         fence::{Activation, Owner},
         proof::Examination,
@@ -28,6 +28,25 @@ use crate::{
     },
     verdict::coverage::{GuardId, Permissions},
 };
+
+/// Whether a boundary's status has a proof of the previous release's guard. It must not count, even while the
+/// server cannot be examined.
+pub(crate) fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
+    let proof = boundary.status.as_ref().and_then(|status| status.proof.as_ref());
+    proof.zip(declared_guard(boundary)).is_some_and(|(proof, mut template)| {
+        [false, true].into_iter().any(|has_keys| {
+            template.has_keys = has_keys;
+            template.previous().digest() == proof.guard
+        })
+    })
+}
+
+fn declared_guard(WriteBoundary { metadata, spec, .. }: &WriteBoundary) -> Option<Template> {
+    let mysql = spec.mysql.as_ref()?;
+    let template =
+        Template::named(metadata.namespace.as_ref()?, metadata.name.as_ref()?, &spec.lock_ref.name);
+    Some(template.declared(mysql, spec.mode.unwrap_or(GuardMode::Observe)))
+}
 
 /// A boundary of type `MySQL`.
 #[derive(Clone)]
@@ -47,13 +66,10 @@ impl MySql {
     /// Creates the backend. `None` if the boundary has no namespace, name or `spec.mysql`.
     pub fn new(access: ConnectionSource, boundary: &WriteBoundary) -> Option<Self> {
         let WriteBoundary { metadata, spec, .. } = boundary;
-        let mysql = spec.mysql.clone()?;
-        let template =
-            Template::named(metadata.namespace.as_ref()?, metadata.name.as_ref()?, &spec.lock_ref.name);
         let context = Context {
             access: Connector::from(access).with_spec(spec.connection.as_ref()),
-            template: template.declared(&mysql, spec.mode.unwrap_or(GuardMode::Observe)),
-            spec: mysql,
+            template: declared_guard(boundary)?,
+            spec: spec.mysql.clone()?,
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
             shared: SharedState::default(),
@@ -136,6 +152,39 @@ impl Backend for MySql {
     }
 
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        Some(poll::follow(self.context.clone(), on_change).boxed())
+        self.follow_with_polls(on_change, Arc::new(|_| {}))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(poll::follow(self.context.clone(), on_change, on_poll).boxed())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_proof_of_the_previous_guard_is_outdated() {
+        let with_proof = |guard: &str| -> WriteBoundary {
+            let boundary = json!({
+                "metadata": {"name": "stock", "namespace": "default"},
+                "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mode": "Enforce", "mysql": {
+                    "sharedTables": [{"schema": "depot", "name": "stock"}],
+                    "writerUsers": ["stock"], "sharedWith": ["web"]}},
+                "status": {"proof": {"provenAt": "2026-01-01T00:00:00Z", "server": "s", "guard": guard}},
+            });
+            serde_json::from_value(boundary).unwrap()
+        };
+        // As release 5c6c9cb stored it.
+        let released = with_proof("0209603254d268ed1ec8a3b5c64b99e2d88e25f1b8971949c578ae9775b5f92b");
+        assert!(has_outdated_proof(&released));
+        assert!(!has_outdated_proof(&with_proof(&declared_guard(&released).unwrap().digest())));
     }
 }

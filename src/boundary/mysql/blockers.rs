@@ -7,7 +7,10 @@ use std::{
 
 use super::{
     context::Context,
-    error::{Result, UNKNOWN_SESSION},
+    error::{KILL_DENIED, Result, UNKNOWN_ROUTINE, UNKNOWN_SESSION},
+    own_grants::{GLOBAL, OwnGrants},
+    privileges::{Object, Privileges},
+    server::Server,
     session::{Flavor, Session},
     template::SCHEMA,
 };
@@ -51,6 +54,7 @@ pub(super) async fn run(
             tokio::time::sleep(POLL_INTERVAL).await;
             match find(&mut watcher, &condition).await {
                 Ok(found) if found.is_empty() => {}
+                Err(error) if error.is_denied() => return Ok(Vec::new()),
                 found => return found,
             }
         }
@@ -71,7 +75,11 @@ pub(super) async fn run(
     }
     Ok(Some(match blockers.split_first() {
         Some((first, others)) => format!("{}{}", first.description, and_more(others.len())),
-        None => "a session that holds LOCK TABLES or waits for a replica: see SHOW PROCESSLIST".to_owned(),
+        None => {
+            "a session that the operator cannot identify, such as one that holds LOCK TABLES or waits for a \
+                 replica: see SHOW PROCESSLIST"
+                .to_owned()
+        }
     }))
 }
 
@@ -129,12 +137,60 @@ async fn terminate(session: &mut Session, blockers: &[Blocker]) -> Result<()> {
             continue;
         }
         tracing::warn!(blocker = blocker.description, "terminating a former owner's transaction");
-        match session.run(&format!("kill connection {}", blocker.session)).await {
+        let mut result = session.run(&format!("kill connection {}", blocker.session)).await;
+        if result.as_ref().is_err_and(|error| error.number() == Some(KILL_DENIED)) {
+            result = session.run(&format!("call mysql.rds_kill({})", blocker.session)).await;
+        }
+        match result {
             Err(error) if error.number() == Some(UNKNOWN_SESSION) => {}
+            // The caller then waits for the transaction, and `cannot_terminate` names the remedy.
+            Err(error)
+                if error.is_denied() || matches!(error.number(), Some(UNKNOWN_ROUTINE | KILL_DENIED)) =>
+            {
+                tracing::warn!(blocker = blocker.description, "the operator may not terminate this session");
+            }
             result => result?,
         }
     }
     Ok(())
+}
+
+/// Why the operator could not terminate a stalled owner, and the remedy.
+pub(super) async fn cannot_terminate(
+    context: &Context,
+    session: &mut Session,
+    server: &Server,
+    own: &OwnGrants,
+    privileges: &Privileges,
+) -> Result<Option<String>> {
+    let is_mysql = session.flavor == Flavor::MySql;
+    let admin = if is_mysql { "CONNECTION_ADMIN" } else { "CONNECTION ADMIN" };
+    let may_call =
+        [GLOBAL, "mysql.*", "PROCEDURE mysql.rds_kill"].iter().any(|scope| own.has("EXECUTE", scope));
+    let exists = "select 1 from information_schema.routines where routine_schema = 'mysql' and routine_name = \
+                  'rds_kill'";
+    let may_kill = own.has(admin, GLOBAL)
+        || own.has("SUPER", GLOBAL)
+        || may_call && !session.query(exists).await?.is_empty();
+    let mut writers = context.spec.writer_users.iter();
+    let protected = writers.find(|writer| privileges.has_any(writer, Object::Server, &["SYSTEM_USER"]));
+    Ok(Some(if is_mysql && !server.has_performance_schema() {
+        "performance_schema is off, so the operator cannot find a stalled owner: turn it on, and restart the server"
+            .to_owned()
+    } else if is_mysql && ![GLOBAL, "performance_schema.*"].iter().any(|scope| own.has("SELECT", scope)) {
+        "the operator's user cannot find a stalled owner: grant it SELECT on performance_schema.*".to_owned()
+    } else if !may_kill {
+        format!(
+            "the operator's user may not terminate a stalled owner: grant it {admin} on *.*, or on Amazon RDS \
+             EXECUTE on procedure mysql.rds_kill"
+        )
+    } else if let Some(writer) = protected.filter(|_| !own.has("SYSTEM_USER", GLOBAL)) {
+        format!(
+            "writer {writer:?} has SYSTEM_USER, so the operator may not terminate its sessions: revoke it"
+        )
+    } else {
+        return Ok(None);
+    }))
 }
 
 /// Waits for the XA transactions that are prepared now. They may have passed the guard and lost its lock:

@@ -79,6 +79,8 @@ pub(super) struct Audit<'a> {
     /// The parents whose deletions or updates cascade to each table.
     parents: BTreeMap<QualifiedName, Vec<QualifiedName>>,
     routines: Vec<DefinerRoutine>,
+    /// Whether the server skipped a table, whose foreign keys may be a bypass.
+    pub(super) is_partial: bool,
 }
 
 impl<'a> Audit<'a> {
@@ -92,7 +94,8 @@ impl<'a> Audit<'a> {
                    information_schema.referential_constraints where delete_rule not in ('RESTRICT', 'NO ACTION') \
                    or update_rule not in ('RESTRICT', 'NO ACTION')";
         let mut parents = BTreeMap::<_, Vec<_>>::new();
-        for row in session.query(sql).await? {
+        let foreign_keys = session.list(sql).await?;
+        for row in foreign_keys.items {
             let child = QualifiedName::new(row.text(0), row.text(1));
             parents.entry(child).or_default().push(QualifiedName::new(row.text(2), row.text(3)));
         }
@@ -103,6 +106,7 @@ impl<'a> Audit<'a> {
             tables: installed.tables.iter().map(|table| &table.name).collect(),
             parents,
             routines: privileges::definer_routines(session).await?,
+            is_partial: foreign_keys.is_partial,
         })
     }
 

@@ -11,8 +11,9 @@ use super::{
     keys,
     probes::set_claim,
     quote::{QualifiedName, literal},
+    server::Server,
     session::Session,
-    template::{SCHEMA, Template},
+    template::{OLD_SNAPSHOT, SCHEMA, Template},
 };
 use crate::{
     api::{Contract, WritesPerEpoch},
@@ -37,6 +38,8 @@ pub(super) const PROFILE: Profile = Profile {
 
 /// With `innodb_snapshot_isolation`, MariaDB fails a locking read of a row that is newer than the snapshot.
 const ROW_CHANGED: u16 = 1020;
+const BEGIN_SNAPSHOT: &str =
+    "set transaction isolation level repeatable read; start transaction with consistent snapshot";
 /// How long a proof waits for that of another operator replica, in seconds.
 const LOCK_WAIT: u64 = 10;
 
@@ -44,6 +47,7 @@ const LOCK_WAIT: u64 = 10;
 pub(super) async fn prove(
     context: &Context,
     session: &mut Session,
+    server: &Server,
     answers: &mut ProbeResults,
 ) -> Result<()> {
     let mut context = context.clone();
@@ -57,7 +61,12 @@ pub(super) async fn prove(
     let reason = "the claim is a session variable, which the client must clear";
     answers.add(Probe::CleanConnection, Outcome::NotApplicable(reason.to_owned()));
     answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
-    canary.probe_variants(answers).await
+    canary.probe_variants(answers).await?;
+    // The audit reports such a server, with the remedy.
+    if !server.hides_snapshots() {
+        answers.add(Probe::RaceRefused, canary.probe_old_snapshot().await?);
+    }
+    Ok(())
 }
 
 struct MySqlCanary<'a> {
@@ -182,11 +191,7 @@ impl MySqlCanary<'_> {
         let write = Self::upsert(&self.table, &literal(marker));
         let (begin, finish) = match race {
             Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
-            Race::HasBegun => (
-                "set transaction isolation level repeatable read; start transaction with consistent snapshot"
-                    .to_owned(),
-                format!("{write}; commit"),
-            ),
+            Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
         };
         self.held.run(&format!("{claim}; {begin}")).await?;
         let has_returned = self.try_activate(next.0, Some(next.1)).await?;
@@ -207,15 +212,35 @@ impl MySqlCanary<'_> {
         })
     }
 
+    /// Moves the fence, and returns the claim that it admits.
+    async fn new_owner(&mut self, epoch: u64) -> Result<String> {
+        self.must_activate(epoch, Some("probe")).await?;
+        let made =
+            Claim::Made { foreign: false, epoch: epoch.to_string(), holder: "probe".into(), sequence: 0 };
+        Ok(self.claim(&made).unwrap_or_default())
+    }
+
+    /// Writes as the new owner, in a transaction that cannot see the last writes of the former one.
+    async fn probe_old_snapshot(&mut self) -> Result<Outcome> {
+        let description = "a write of the new owner whose snapshot is older than its claim";
+        self.held.run(BEGIN_SNAPSHOT).await?;
+        let claim = set_claim(Some(&self.new_owner(3).await?));
+        let result = self.held.run(&format!("{claim}; {}", Self::upsert(&self.table, "'snapshot'"))).await;
+        self.held.run("rollback").await?;
+        Ok(match result {
+            Ok(()) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
+            Err(Error::Server { number: NOT_OWNER, message }) if message == OLD_SNAPSHOT => Outcome::Passed,
+            Err(Error::Server { number: ROW_CHANGED, .. }) => Outcome::Passed,
+            Err(error) => Outcome::Inconclusive(format!("{description}: {error}")),
+        })
+    }
+
     /// Probes what the script has no steps for: several claims, users in `sharedWith`, and tickets.
     async fn probe_variants(&mut self, answers: &mut ProbeResults) -> Result<()> {
         self.clear().await?;
         let mut claims = Vec::new();
         for epoch in [1, 2] {
-            self.must_activate(epoch, Some("probe")).await?;
-            let made =
-                Claim::Made { foreign: false, epoch: epoch.to_string(), holder: "probe".into(), sequence: 0 };
-            claims.extend(self.claim(&made));
+            claims.push(self.new_owner(epoch).await?);
         }
         let (stale, current) = (claims[0].as_str(), claims[1].as_str());
         let write = |table: &QualifiedName, claim: Option<&str>| {
@@ -237,7 +262,7 @@ impl MySqlCanary<'_> {
                 Some(NOT_OWNER),
             ),
         ];
-        if self.template().records_claims() {
+        if self.template().has_other_writers() {
             let shared = self.template().shared_canary_table();
             cases.extend([
                 (Probe::CurrentAccepted, "a shared write without a claim", write(&shared, None), None),

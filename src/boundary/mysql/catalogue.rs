@@ -3,7 +3,7 @@
 use super::{
     bypass::{BUILT_IN_USERS, GUARD_CONTROL, TABLE_DDL, WRITES},
     coverage::BASE_TABLES,
-    error::{Error, PRIVILEGE_MISSING},
+    error::Error,
     privileges::{Object, Privileges},
     quote::QualifiedName,
     session::{Row, Session},
@@ -18,10 +18,9 @@ use crate::boundary::{
 pub(crate) async fn read(access: &ConnectionSource) -> Result<Catalogue, BackendError> {
     let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
     let unprivileged = || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
-    let privileges = Privileges::read(session).await.map_err(|error| match error.number() {
-        Some(number) if PRIVILEGE_MISSING.contains(&number) => unprivileged(),
-        _ => error,
-    })?;
+    let privileges = Privileges::read(session)
+        .await
+        .map_err(|error| if error.is_denied() { unprivileged() } else { error })?;
     // The server hides other tables without an error.
     if !privileges.has_any(&session.login, Object::Server, &["SELECT", "REFERENCES"]) {
         return Err(unprivileged().into());
@@ -47,7 +46,7 @@ pub(crate) async fn read(access: &ConnectionSource) -> Result<Catalogue, Backend
         let (owners, writers) = (holders(&table, &TABLE_DDL), holders(&table, &changes));
         Table { schema: table.schema, name: table.name, owners, writers }
     };
-    let tables = session.query(BASE_TABLES).await?.iter().map(table).collect();
+    let tables = session.list(BASE_TABLES).await?.complete()?.iter().map(table).collect();
     let administrators =
         roles.iter().filter(|role| role.can_login && role.is_superuser && !is_built_in(&role.name));
     let administrators = administrators.map(|role| role.name.clone()).collect();

@@ -7,6 +7,7 @@ use super::{
     context::Context,
     error::Result,
     installed::Trigger,
+    own_grants::OwnGrants,
     privileges::{self, Object, Privileges},
     quote::QualifiedName,
     template::{EVENTS, guard_of, prefix_of},
@@ -22,7 +23,7 @@ const VIEWS: &str = "select table_schema, table_name from information_schema.vie
 /// Reads the privileges of `writerUsers`. `by_name` returns the ID of a table that boundaries declare by name.
 pub(super) async fn read(context: &Context, by_name: impl Fn(&str, &str) -> GuardId) -> Result<Permissions> {
     let session = &mut context.connect().await?;
-    privileges::require_full_view(session).await?;
+    OwnGrants::read(session).await?.require_full_view()?;
     let privileges = Privileges::read(session).await?;
     let writers = &context.spec.writer_users;
     let mut permissions = Permissions {
@@ -34,8 +35,9 @@ pub(super) async fn read(context: &Context, by_name: impl Fn(&str, &str) -> Guar
     if writers.is_empty() || !writers.iter().all(|writer| privileges.users.contains(writer)) {
         return Ok(permissions);
     }
-    let triggers =
-        Trigger::read(session, "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'").await?;
+    let triggers = Trigger::read(session, "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'")
+        .await?
+        .complete()?;
     let mut events = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
     for trigger in &triggers {
         if let Some(guard) = guard_of(&trigger.name) {
@@ -49,7 +51,9 @@ pub(super) async fn read(context: &Context, by_name: impl Fn(&str, &str) -> Guar
     };
     let mut all = Vec::new();
     let changes = [WRITES.as_slice(), &["DROP", "ALTER"]].concat();
-    for row in session.query(&format!("{BASE_TABLES}; {VIEWS}")).await? {
+    let mut tables = session.list(BASE_TABLES).await?.complete()?;
+    tables.extend(session.list(VIEWS).await?.complete()?);
+    for row in tables {
         let table = QualifiedName::new(row.text(0), row.text(1));
         if writers.iter().any(|writer| privileges.has_any(writer, Object::Table(&table), &changes)) {
             let guards = events.get(&table).into_iter().flatten();

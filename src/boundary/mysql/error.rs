@@ -5,12 +5,15 @@ use crate::boundary::{error::BackendError, report::ExamineError};
 pub(super) const UNKNOWN_SCHEMA: u16 = 1049;
 pub(super) const DUPLICATE_ENTRY: u16 = 1062;
 pub(super) const UNKNOWN_SESSION: u16 = 1094;
+pub(super) const KILL_DENIED: u16 = 1095;
 pub(super) const UNKNOWN_TABLE: u16 = 1146;
 pub(super) const LOCK_WAIT_TIMEOUT: u16 = 1205;
 pub(super) const DEADLOCK: u16 = 1213;
+pub(super) const UNKNOWN_ROUTINE: u16 = 1305;
 pub(super) const TRIGGER_EXISTS: u16 = 1359;
 pub(super) const BINARY_LOG_NEEDS_SUPER: u16 = 1419;
 pub(super) const DEFINER_MISSING: u16 = 1449;
+pub(super) const TABLE_SKIPPED: u16 = 1684;
 /// The guard's errors, with the SQLSTATEs FL001 to FL004.
 pub(super) const NO_CLAIM: u16 = 30001;
 pub(super) const NOT_OWNER: u16 = 30002;
@@ -19,7 +22,7 @@ pub(super) const STALE_TICKET: u16 = 30004;
 
 /// Too many connections, a shutdown, a busy lock or an interrupted statement.
 const TRANSIENT: [u16; 9] = [1040, 1053, 1203, LOCK_WAIT_TIMEOUT, DEADLOCK, 1226, 1317, 1927, 1969];
-pub(super) const PRIVILEGE_MISSING: [u16; 5] = [1044, 1142, 1143, 1227, 1370];
+const PRIVILEGE_MISSING: [u16; 5] = [1044, 1142, 1143, 1227, 1370];
 
 /// A failed operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,6 +41,17 @@ pub(super) type Result<T, E = Error> = std::result::Result<T, E>;
 impl Error {
     pub(super) fn refused(text: impl Into<String>) -> Self {
         Self::Other(BackendError::Refused(text.into()))
+    }
+
+    /// The error of a decision that needs a table which the catalogue has skipped.
+    pub(super) fn catalogue_busy() -> Self {
+        let cause =
+            "DDL holds an exclusive lock on a table, so the catalogue omits it. The operator will retry";
+        Self::Other(BackendError::Unreachable(cause.to_owned()))
+    }
+
+    pub(super) fn is_denied(&self) -> bool {
+        self.number().is_some_and(|number| PRIVILEGE_MISSING.contains(&number))
     }
 
     pub(super) const fn number(&self) -> Option<u16> {

@@ -8,7 +8,9 @@ use super::{
     error::{Error, Result},
     install::{self, Scope},
     installed::{Installed, Table},
-    keys, observed, poll,
+    keys, observed,
+    own_grants::OwnGrants,
+    poll,
     privileges::{self, Object, Privileges},
     probes,
     quote::QualifiedName,
@@ -82,20 +84,24 @@ impl Examiner<'_> {
             self.compare()?;
             self.audit().await
         };
-        if let Err(error) = checked.await {
-            // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
-            if template.mode == GuardMode::Observe && self.installed.has_guard() {
-                install::install(self.context, &mut self.session, Scope::Activation, None).await?;
+        let privileges = match checked.await {
+            Ok(digest) => digest,
+            Err(error) => {
+                // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
+                if template.mode == GuardMode::Observe && self.installed.has_guard() {
+                    install::install(self.context, &mut self.session, Scope::Activation, None).await?;
+                }
+                return Err(error);
             }
-            return Err(error);
-        }
+        };
         let examination = &self.report.examination;
         let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
         if is_sound {
             self.install().await?;
         }
         self.identify();
-        poll::record_examined(self.context, &mut self.session, &self.server, &self.installed).await?;
+        poll::record_examined(self.context, &mut self.session, &self.server, &self.installed, &privileges)
+            .await?;
         if !is_sound {
             return Ok(());
         }
@@ -120,13 +126,16 @@ impl Examiner<'_> {
     fn compare(&mut self) -> Result<()> {
         let (template, installed) = (&self.context.template, &self.installed);
         installed.tables.iter().try_for_each(Table::require_innodb)?;
+        self.report.voids_proof =
+            installed.tables.iter().any(|table| installed.needs_upgrade(template, &table.name));
+        installed.require_complete()?;
         let mut altered = installed.alterations(template);
         if self.request.is_known && !installed.has_guard() {
             altered.insert(0, format!("the fence of {} is missing from this server", template.boundary));
         }
         let is_outdated =
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
-        self.report.voids_proof =
+        self.report.voids_proof |=
             !altered.is_empty() || !installed.missing.is_empty() || installed.tables.iter().any(is_outdated);
         let examination = &mut self.report.examination;
         examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
@@ -136,34 +145,42 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    async fn audit(&mut self) -> Result<()> {
+    /// Returns the digest of the privileges. It is read first, so that the poll notices every later change.
+    async fn audit(&mut self) -> Result<String> {
         let Context { spec, template, .. } = self.context;
         let (session, examination) = (&mut self.session, &mut self.report.examination);
-        privileges::require_full_view(session).await?;
+        let digest = privileges::digest(session).await?;
+        let own = OwnGrants::read(session).await?;
+        own.require_full_view()?;
         let privileges = Privileges::read(session).await?;
+        let is_hidden =
+            |table: &&Table| !privileges.has_any(&session.login, Object::Table(&table.name), &["TRIGGER"]);
+        if let Some(Table { name, .. }) = self.installed.tables.iter().find(is_hidden) {
+            // The catalogue hides the triggers, which may well be there.
+            examination.guard_altered = None;
+            return Err(Error::refused(format!(
+                "the operator's user needs TRIGGER on table {name}: apply the output of `fencedlock guard print`"
+            )));
+        }
         check_users(self.context, &privileges, &session.login)?;
-        let findings = Audit::read(session, spec, &self.installed, &privileges).await?.evaluate();
+        let audit = Audit::read(session, spec, &self.installed, &privileges).await?;
+        let findings = audit.evaluate();
         examination.bypasses = findings.bypasses;
+        examination.bypasses.extend(server_bypasses(session, &self.server, template.has_keys).await?);
+        if audit.is_partial {
+            return Err(Error::catalogue_busy());
+        }
+        self.report.cannot_terminate =
+            blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges).await?;
         examination.limits.extend(findings.limit);
         examination.notes.extend(findings.note);
-        if self.server.is_replica() {
-            let text = "this server applies another server's changes, which fire no triggers: point the \
-                        connection at the primary, or stop replication into it";
-            examination.bypasses.push(Bypass { by_writer: false, text: text.to_owned() });
-        }
-        if template.has_keys && (self.server.has_used_xa() || !session.query("xa recover").await?.is_empty())
-        {
-            let text = "this server has prepared XA transactions since it started, and a take of a key does not \
-                        wait for them: stop using XA and restart the server, or give the lock a Lease";
-            examination.bypasses.push(Bypass { by_writer: false, text: text.to_owned() });
-        }
         examination.not_durable = self.server.not_durable();
         let failover = self.server.failover_risk();
         examination
             .limits
             .extend(failover.map(|detail| NamedLimit { name: LimitName::FailoverMayForget, detail }));
         (examination.others, examination.shared) = self.installed.other_guards(session, template).await?;
-        Ok(())
+        Ok(digest)
     }
 
     async fn apply_floor(&mut self) -> Result<()> {
@@ -185,6 +202,7 @@ impl Examiner<'_> {
         self.installed = context.read(session).await?;
         self.apply_floor().await?;
         result?;
+        self.installed.require_complete()?;
         // The proof is about this reading of the catalogue, so it must show the complete guard.
         let installed = &self.installed;
         installed.tables.iter().try_for_each(Table::require_innodb)?;
@@ -212,7 +230,9 @@ impl Examiner<'_> {
         let (context, session) = (self.context, &mut self.session);
         let (template, examination) = (&context.template, &mut self.report.examination);
         examination.refused = observed::count(session, template).await?;
-        if template.records_claims() && observed::claim_seen(session, template).await?.is_none() {
+        let last_claim = observed::last_claim(session, template).await?;
+        self.report.last_claim_at = last_claim.as_ref().map(|last| last.at);
+        if template.has_other_writers() && !observed::is_claim_seen(session, template).await? {
             let detail = "no user in spec.mysql.writerUsers has written with a valid claim yet, so the workers may \
                           be writing without one as a user in sharedWith: run a worker once";
             examination.limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail: detail.to_owned() });
@@ -221,7 +241,7 @@ impl Examiner<'_> {
             examination.last_refused = observed::last(session, template).await?;
             self.report.observed_writers = observed::writers(session, template).await?;
         }
-        let mut cleaned = observed::prune(session, template).await;
+        let mut cleaned = observed::prune(session, template, last_claim.as_ref()).await;
         if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
             cleaned = keys::sweep(context, session).await.and(cleaned);
             self.report.keys = Some(keys::summary(session, template, row).await?);
@@ -241,8 +261,32 @@ impl Examiner<'_> {
         activate::await_replica(session, &context.template).await?;
         let answers = self.report.examination.answers.insert(ProbeResults::default());
         probes::on_tables(session, &context.template, &self.installed, answers).await?;
-        canary::prove(context, session, answers).await
+        canary::prove(context, session, &self.server, answers).await
     }
+}
+
+/// The ways in which the server's settings and use let a write pass the guard's checks.
+async fn server_bypasses(session: &mut Session, server: &Server, has_keys: bool) -> Result<Vec<Bypass>> {
+    let uses_xa = has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
+    let all = [
+        (
+            server.is_replica(),
+            "this server applies another server's changes, which fire no triggers: point the connection at the \
+             primary, or stop replication into it",
+        ),
+        (
+            uses_xa,
+            "this server has prepared XA transactions since it started, and a take of a key does not wait for \
+             them: stop using XA and restart the server, or give the lock a Lease",
+        ),
+        (
+            server.hides_snapshots(),
+            "with binlog_format MIXED, the guard cannot refuse a snapshot that is older than its claim, so an \
+             update can be lost: set it to ROW, and restart the workers, whose open connections are then refused",
+        ),
+    ];
+    let found = all.into_iter().filter(|(applies, _)| *applies);
+    Ok(found.map(|(_, text)| Bypass { by_writer: false, text: text.to_owned() }).collect())
 }
 
 /// Fails if a declared user does not exist or cannot work with the guard.

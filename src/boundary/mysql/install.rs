@@ -71,6 +71,10 @@ async fn install_locked(
     let template = &context.template;
     let installed = context.read(session).await?;
     context.require_current(&installed).await?;
+    // DDL on an unrelated table must not delay a takeover.
+    if scope == Scope::Everything || installed.missing.iter().any(|table| table.name != "*") {
+        installed.require_complete()?;
+    }
     let row = prepare_rows(context, session, &installed).await?;
     let mut record = Record {
         uid: context.uid.clone(),
@@ -146,8 +150,17 @@ async fn save(session: &mut Session, template: &Template, before: &Record, recor
 async fn create_procedures(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
     for procedure in template.procedures() {
         match installed.procedures.get(procedure.name) {
-            Some(body) if *body == procedure.body => continue,
-            Some(_) => session.run(&format!("drop procedure if exists {SCHEMA}.{}", procedure.name)).await?,
+            Some(Some(body)) if *body == procedure.body => continue,
+            Some(None) => {
+                return Err(Error::refused(format!(
+                    "the operator's user may not read procedure {SCHEMA}.{}: apply the output of `fencedlock guard \
+                     print`",
+                    procedure.name
+                )));
+            }
+            Some(Some(_)) => {
+                session.run(&format!("drop procedure if exists {SCHEMA}.{}", procedure.name)).await?
+            }
             None => {}
         }
         session.run(&procedure.create()).await?;
@@ -168,8 +181,6 @@ async fn guard_tables(
     if let (_, Some(conflict)) = installed.other_guards(session, template).await? {
         return Err(Error::refused(conflict));
     }
-    let is_declared = |name: &QualifiedName| installed.tables.iter().any(|table| table.name == *name);
-    record.tables.retain(|name| is_declared(name) || installed.missing.contains(name));
     let was_guarded = record.tables.clone();
     let is_due = |table: &&Table| {
         scope == Scope::Everything
@@ -178,8 +189,17 @@ async fn guard_tables(
             || installed.triggers_on(&table.name).iter().any(|trigger| trigger.belongs_to(template))
     };
     installed.tables.iter().filter(is_due).try_for_each(Table::require_innodb)?;
-    let mut busy = None;
+    let (mut busy, mut is_upgraded) = (None, true);
     for Table { name, .. } in installed.tables.iter().filter(is_due) {
+        // A takeover does not wait for the upgrade, which may need an administrator.
+        if scope == Scope::Activation && installed.needs_upgrade(template, name) {
+            is_upgraded = false;
+            continue;
+        }
+        // It may have been skipped with its triggers.
+        if installed.triggers_on(name).is_empty() {
+            installed.require_complete()?;
+        }
         match guard_table(session, template, installed, name).await {
             Ok(()) => drop(record.tables.insert(name.clone())),
             Err(error) if error.is_busy() => drop(busy.get_or_insert(name)),
@@ -192,13 +212,37 @@ async fn guard_tables(
              retry. Terminate any transaction that stays open"
         )));
     }
-    record.digest = template.digest();
-    if scope == Scope::Everything {
-        for trigger in installed.own_triggers(template).filter(|trigger| !is_declared(&trigger.table)) {
-            change_trigger(session, &trigger.drop_statement()).await?;
-        }
-        record.schemas = installed.tables.iter().map(|table| table.name.schema.clone()).collect();
+    // A skipped table may still have other triggers.
+    if is_upgraded && !installed.is_partial {
+        record.digest = template.digest();
     }
+    if scope == Scope::Everything {
+        release_tables(context, session, installed, record).await?;
+    }
+    Ok(())
+}
+
+/// Drops the triggers of the tables that the declaration excludes. It goes by their names, because the
+/// catalogue may omit a declared table, as while it is renamed.
+async fn release_tables(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    record: &mut Record,
+) -> Result<()> {
+    let declared = context.spec.declared();
+    let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
+    for trigger in installed.own_triggers(&context.template).filter(|trigger| !is_declared(&trigger.table)) {
+        change_trigger(session, &trigger.drop_statement()).await?;
+    }
+    // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.
+    let is_expected = |name: &QualifiedName| {
+        installed.tables.iter().any(|table| table.name == *name)
+            || installed.missing.contains(name)
+            || !installed.triggers_on(name).is_empty()
+    };
+    record.tables.retain(|name| is_declared(name) && is_expected(name));
+    record.schemas = declared.names().map(|(schema, _)| schema.to_owned()).collect();
     Ok(())
 }
 
@@ -206,7 +250,7 @@ async fn guard_tables(
 pub(super) fn canaries(template: &Template, operator: &str) -> Vec<(Template, QualifiedName)> {
     let mut shared = template.canary();
     shared.shared_with = vec![operator.to_owned()];
-    let shared = template.records_claims().then(|| (shared, template.shared_canary_table()));
+    let shared = template.has_other_writers().then(|| (shared, template.shared_canary_table()));
     [(template.canary(), template.canary_table())].into_iter().chain(shared).collect()
 }
 
@@ -234,6 +278,13 @@ async fn guard_table(
         for name in template.trigger_names(table, event) {
             match change_trigger(session, &create_trigger(&name, event, &table.name, first, &body)).await {
                 Err(error) if error.number() == Some(TRIGGER_EXISTS) => {}
+                Err(Error::Unsupported(_)) if installed.needs_upgrade(template, table) => {
+                    return Err(Error::refused(format!(
+                        "table {table} has the guard of an earlier release, which can lose updates, and the binary \
+                         log keeps the operator from replacing it: have an administrator apply the output of this \
+                         release's `fencedlock guard print`"
+                    )));
+                }
                 result => {
                     result?;
                     break;
@@ -267,7 +318,7 @@ async fn change_trigger(session: &mut Session, statement: &str) -> Result<()> {
 /// always succeed afterwards.
 pub(super) async fn remove(session: &mut Session, template: &Template) -> Result<BTreeSet<QualifiedName>> {
     session.lock(&lock_name(template), LOCK_WAIT).await?;
-    let triggers = Trigger::read(session, "trigger_name like 'fencedlock%'").await?;
+    let triggers = Trigger::read(session, "trigger_name like 'fencedlock%'").await?.complete()?;
     let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
     // A trigger that this user cannot see would fail every write once the guard's tables are gone.
     let recorded = GuardRow::read(session, template).await?.map(|row| row.record.tables).unwrap_or_default();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
     quote::{QualifiedName, list, literal},
-    session::{Row, Session},
+    session::{Listing, Row, Session},
     template::{EVENTS, SCHEMA, Template, guard_of},
 };
 use crate::{
@@ -107,7 +107,7 @@ pub(super) struct Trigger {
 
 impl Trigger {
     /// Reads the triggers that match a condition. The server shows those on which the user has TRIGGER.
-    pub(super) async fn read(session: &mut Session, condition: &str) -> Result<Vec<Self>> {
+    pub(super) async fn read(session: &mut Session, condition: &str) -> Result<Listing<Self>> {
         let sql = format!(
             "select event_object_schema, event_object_table, action_order, trigger_name, event_manipulation, \
              action_timing = 'BEFORE', action_statement, definer, created from information_schema.triggers \
@@ -122,7 +122,8 @@ impl Trigger {
             body: row.text(6),
             origin: format!("{} {}", row.text(7), row.text(8)),
         };
-        Ok(session.query(&sql).await?.iter().map(trigger).collect())
+        let Listing { items, is_partial } = session.list(&sql).await?;
+        Ok(Listing { items: items.iter().map(trigger).collect(), is_partial })
     }
 
     pub(super) fn belongs_to(&self, template: &Template) -> bool {
@@ -138,8 +139,9 @@ impl Trigger {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Table {
     pub(super) name: QualifiedName,
-    /// `None` for a view.
+    /// `None` for a view, and for a table that the server cannot open.
     engine: Option<String>,
+    is_view: bool,
     pub(super) is_by_wildcard: bool,
 }
 
@@ -149,7 +151,10 @@ impl Table {
         let name = &self.name;
         Err(Error::Unsupported(match self.engine.as_deref() {
             Some("InnoDB") => return Ok(()),
-            None => format!("{name} is a view, which cannot have triggers: declare its tables instead"),
+            None if self.is_view => {
+                format!("{name} is a view, which cannot have triggers: declare its tables instead")
+            }
+            None => format!("the server cannot open table {name}: run CHECK TABLE {}", name.quoted()),
             Some(engine) => format!(
                 "table {name} uses the engine {engine}, not InnoDB with its transactions: ALTER TABLE {} ENGINE = InnoDB",
                 name.quoted()
@@ -169,8 +174,10 @@ pub(super) struct Installed {
     pub(super) triggers: BTreeMap<QualifiedName, Vec<Trigger>>,
     /// The number of the guard's own tables that are missing or not InnoDB.
     pub(super) unusable_own_tables: usize,
-    /// The body of each procedure in the guards' schema.
-    pub(super) procedures: BTreeMap<String, String>,
+    /// The body of each procedure in the guards' schema; `None` if the operator may not read it.
+    pub(super) procedures: BTreeMap<String, Option<String>>,
+    /// Whether the server skipped a table, so that whatever is absent here may still exist.
+    pub(super) is_partial: bool,
 }
 
 impl Installed {
@@ -187,24 +194,27 @@ impl Installed {
         // One schema at a time, because MariaDB opens every table of the server for any other condition.
         for schema in &schemas {
             let sql = format!(
-                "select table_schema, table_name, engine from information_schema.tables where table_schema = \
-                 {} and table_type <> 'SEQUENCE'",
+                "select table_schema, table_name, engine, table_type = 'VIEW' from information_schema.tables where \
+                 table_schema = {} and table_type <> 'SEQUENCE'",
                 literal(schema)
             );
-            for row in session.query(&sql).await? {
-                let (name, engine) = (QualifiedName::new(row.text(0), row.text(1)), row.optional(2));
+            for row in installed.accept(session.list(&sql).await?) {
+                let name = QualifiedName::new(row.text(0), row.text(1));
+                let (engine, is_view) = (row.optional(2), row.flag(3));
                 let is_by_wildcard = !declared.names().any(|named| named == (&*name.schema, &*name.name));
-                if declared.includes(&name.schema, &name.name) && (engine.is_some() || !is_by_wildcard) {
-                    installed.tables.push(Table { name, engine, is_by_wildcard });
+                let is_skipped = installed.is_partial && engine.is_none();
+                if declared.includes(&name.schema, &name.name) && !is_skipped && !(is_view && is_by_wildcard)
+                {
+                    installed.tables.push(Table { name, engine, is_view, is_by_wildcard });
                 }
             }
-            triggers
-                .extend(Trigger::read(session, &format!("event_object_schema = {}", literal(schema))).await?);
+            let condition = format!("event_object_schema = {}", literal(schema));
+            triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
         }
         for canary in [template.canary_table(), template.shared_canary_table()] {
             let name = literal(&canary.name);
             let condition = format!("event_object_schema = '{SCHEMA}' and event_object_table = {name}");
-            triggers.extend(Trigger::read(session, &condition).await?);
+            triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
         }
         installed.tables.sort();
         installed.tables.dedup();
@@ -223,6 +233,15 @@ impl Installed {
         Ok(installed)
     }
 
+    fn accept<T>(&mut self, listing: Listing<T>) -> Vec<T> {
+        self.is_partial |= listing.is_partial;
+        listing.items
+    }
+
+    pub(super) fn require_complete(&self) -> Result<()> {
+        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(()) }
+    }
+
     async fn read_own_objects(&mut self, session: &mut Session, template: &Template) -> Result<()> {
         let own = template.own_tables().map(|table| table.name);
         let names: Vec<_> = own.iter().map(String::as_str).chain(COMMON_TABLES).map(literal).collect();
@@ -231,12 +250,14 @@ impl Installed {
              engine = 'InnoDB'",
             list(&names)
         );
-        self.unusable_own_tables = names.len().saturating_sub(session.query(&sql).await?.len());
+        let usable = self.accept(session.list(&sql).await?);
+        self.unusable_own_tables = names.len().saturating_sub(usable.len());
         let sql = format!(
             "select routine_name, routine_definition from information_schema.routines where routine_schema = \
              '{SCHEMA}'"
         );
-        self.procedures = session.query(&sql).await?.iter().map(|row| (row.text(0), row.text(1))).collect();
+        self.procedures =
+            session.query(&sql).await?.iter().map(|row| (row.text(0), row.optional(1))).collect();
         Ok(())
     }
 
@@ -279,6 +300,11 @@ impl Installed {
         self.unguarded_events(template, table, Some(&template.trigger_body(table))).is_empty()
     }
 
+    /// Whether a table has all triggers of the previous release.
+    pub(super) fn needs_upgrade(&self, template: &Template, table: &QualifiedName) -> bool {
+        self.is_current(&template.previous(), table)
+    }
+
     /// Describes each change to a guard that was once complete.
     pub(super) fn alterations(&self, template: &Template) -> Vec<String> {
         let record = self.record();
@@ -297,7 +323,10 @@ impl Installed {
         }
         if is_same_template && template.has_keys {
             let procedures = template.procedures().into_iter();
-            let changed = procedures.filter(|wanted| self.procedures.get(wanted.name) != Some(&wanted.body));
+            let changed = procedures.filter(|wanted| match self.procedures.get(wanted.name) {
+                Some(body) => body.as_ref().is_some_and(|body| *body != wanted.body),
+                None => true,
+            });
             found.extend(changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)));
         }
         found

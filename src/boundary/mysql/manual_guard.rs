@@ -15,11 +15,14 @@ use crate::{
         error::BackendError,
         manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
     },
+    sql::render,
 };
 
-/// Each server ignores the other's executable comment.
-const GLOBAL_PRIVILEGES: &str = "process, references /*M!100600 , connection admin */ /*!80029 , \
-                                 connection_admin, show_routine, xa_recover_admin */";
+/// MariaDB ignores the executable comment.
+const GLOBAL_PRIVILEGES: &str = "process, references /*!80029 , xa_recover_admin */";
+/// The administrator of a managed service may not grant ALL.
+const SCHEMA_PRIVILEGES: &str =
+    "select, insert, update, delete, create, drop, trigger, create routine, alter routine, execute";
 
 pub(crate) struct MySqlManualGuard;
 
@@ -135,9 +138,10 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
          grant {GLOBAL_PRIVILEGES} on *.* to {operator};\n\
          grant select on mysql.* to {operator};\n\
          grant select on performance_schema.* to {operator};\n\
-         grant all on {SCHEMA}.* to {operator};\n{}{}",
+         grant {SCHEMA_PRIVILEGES} on {SCHEMA}.* to {operator};\n{}{}\n{}",
         on_tables(spec, "select, insert, update, delete, trigger", &operator),
-        writers.collect::<String>()
+        writers.collect::<String>(),
+        render(include_str!("sql/optional_grants.sql"), &[("@operator@", &operator)])
     )
 }
 
@@ -173,7 +177,8 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
             current.push(literal(&name(&template)));
             let create = create_trigger(&name(&template), event, &table.name, None, &body);
             statements.push(create.replacen("create trigger", "create trigger if not exists", 1));
-            statements.push(format!("drop trigger if exists {}", name(&other)));
+            let replaced = [name(&other), name(&other.previous()), name(&template.previous())];
+            statements.extend(replaced.map(|name| format!("drop trigger if exists {name}")));
         }
         // Either an earlier version on this table, or the current one on a table that was renamed.
         obsolete.push(format!(

@@ -9,13 +9,14 @@
 //! | `installed`, `install`, `manual_guard` | read, install and remove it |
 //! | `activate`, `blockers`, `keys` | move the fence, and maintain fences per key |
 //! | `examine`, `canary`, `probes` | prove the guard |
-//! | `privileges`, `bypass`, `coverage`, `server` | audit privileges and durability |
+//! | `privileges`, `own_grants`, `bypass`, `coverage`, `server` | audit privileges and durability |
 //! | `catalogue` | list tables and users for `fencedlock init` |
 //! | `observed` | read the guard's records of writers |
 //! | `poll` | detect changes between examinations |
 //! | `worker` | pass the claim to a command |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.
+//! `sql/previous/` holds the previous release's triggers, which must stay exactly as it wrote them.
 //! `queries/` holds the operator's own queries.
 
 mod activate;
@@ -33,6 +34,7 @@ mod installed;
 mod keys;
 pub(super) mod manual_guard;
 mod observed;
+mod own_grants;
 mod poll;
 mod privileges;
 mod probes;
@@ -44,5 +46,6 @@ mod url;
 pub(super) mod worker;
 
 pub use backend::MySql;
+pub(crate) use backend::has_outdated_proof;
 pub(super) use context::SharedState;
 pub(super) use template::trigger_prefix;

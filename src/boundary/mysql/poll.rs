@@ -1,4 +1,4 @@
-//! Checks the catalogue between examinations, and requests an examination when it changed.
+//! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
 
 use std::{
     sync::{Arc, Weak},
@@ -10,14 +10,14 @@ use super::{
     context::{Context, KnownState},
     error::{Error, Result},
     installed::Installed,
-    observed,
+    observed, privileges,
     server::Server,
     session::Session,
 };
 use crate::{
     api::GuardMode,
     boundary::{
-        backend::{Change, ChangeCallback},
+        backend::{Change, ChangeCallback, PollCallback},
         error::BackendError,
     },
     digest::hash,
@@ -43,12 +43,14 @@ async fn state(
     session: &mut Session,
     server: &Server,
     installed: &Installed,
+    privileges: &str,
 ) -> Result<String> {
     let template = &context.template;
-    let is_claim_seen = template.records_claims() && observed::claim_seen(session, template).await?.is_some();
+    let is_claim_seen = template.has_other_writers() && observed::is_claim_seen(session, template).await?;
     let guard = installed.row.as_ref().map(|row| (&row.nonce, &row.key_lock, row.is_removed));
     let state = (
         (server.identity(), server.not_durable(), server.failover_risk(), server.is_replica()),
+        (server.hides_snapshots(), server.has_performance_schema(), privileges, installed.is_partial),
         (&installed.tables, installed.trigger_digest(template), installed.unusable_own_tables, guard),
         installed.has_keys().then(|| (server.has_used_xa(), &installed.procedures)),
         is_claim_seen,
@@ -62,18 +64,21 @@ pub(super) async fn record_examined(
     session: &mut Session,
     server: &Server,
     installed: &Installed,
+    privileges: &str,
 ) -> Result<()> {
     let known = context.shared.known.lock().get(&context.template.id).and_then(Weak::upgrade);
     if let Some(known) = known {
-        let state = state(context, session, server, installed).await?;
+        let state = state(context, session, server, installed, privileges).await?;
         *known.lock() = Some(state);
     }
     Ok(())
 }
 
-async fn check(context: &Context) -> Result<Snapshot> {
+/// Sets `has_answered` before it reads the catalogue, which can be slow on a healthy server.
+async fn check(context: &Context, has_answered: &mut bool) -> Result<Snapshot> {
     let session = &mut context.connect().await?;
     let server = Server::read(session).await?;
+    *has_answered = true;
     let installed = context.read(session).await?;
     let context = &context.with_keys(installed.has_keys());
     let mut would_refuse = 0;
@@ -84,8 +89,9 @@ async fn check(context: &Context) -> Result<Snapshot> {
     {
         tracing::warn!(boundary = context.template.boundary, %error, "cannot terminate the blockers of a take");
     }
+    let privileges = privileges::digest(session).await?;
     Ok(Snapshot {
-        state: state(context, session, &server, &installed).await?,
+        state: state(context, session, &server, &installed, &privileges).await?,
         epoch: installed.row.as_ref().map_or(0, |row| row.epoch),
         would_refuse,
         needs_repair: installed
@@ -97,7 +103,11 @@ async fn check(context: &Context) -> Result<Snapshot> {
 
 /// Checks one boundary until the future is dropped. Each check connects anew, and so notices a rejected login
 /// or another primary.
-pub(super) fn follow(context: Context, on_change: ChangeCallback) -> impl Future<Output = ()> {
+pub(super) fn follow(
+    context: Context,
+    on_change: ChangeCallback,
+    on_poll: PollCallback,
+) -> impl Future<Output = ()> {
     let known = Arc::<KnownState>::default();
     {
         let mut all = context.shared.known.lock();
@@ -110,13 +120,19 @@ pub(super) fn follow(context: Context, on_change: ChangeCallback) -> impl Future
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let Ok(result) = tokio::time::timeout(TIMEOUT, check(&context)).await else { continue };
-            let snapshot = match result.map_err(|error: Error| BackendError::from(error)) {
+            let mut has_answered = false;
+            let result = tokio::time::timeout(TIMEOUT, check(&context, &mut has_answered)).await;
+            let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(TIMEOUT))));
+            let snapshot = match result.map_err(BackendError::from) {
                 Ok(snapshot) => snapshot,
                 Err(BackendError::Refused(state)) => Snapshot { state, ..Snapshot::default() },
                 // An outage is no evidence about the guard.
-                Err(_) => continue,
+                Err(error) => {
+                    on_poll(if has_answered { Ok(()) } else { Err(error) });
+                    continue;
+                }
             };
+            on_poll(Ok(()));
             let has_changed = known.lock().replace(snapshot.state.clone()) != Some(snapshot.state);
             let may_refresh = reported_at.elapsed() >= REFRESH_INTERVAL;
             let is_counted = snapshot.would_refuse != reported_count && (reported_count == 0 || may_refresh);

@@ -7,14 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    error::{Error, Result},
+    error::Result,
     quote::{QualifiedName, list},
     session::{Flavor, Session},
 };
-use crate::sql::render;
+use crate::{digest::hash, sql::render};
 
 /// The role that every user has.
 const PUBLIC: &str = "PUBLIC";
+const MANDATORY_ROLES: &str = "show global variables like 'mandatory_roles'";
 /// The columns of `mysql.user` and `mysql.db` that matter, and their privileges.
 const COLUMNS: [(&str, &str); 14] = [
     ("select", "SELECT"),
@@ -92,25 +93,15 @@ pub(super) struct Privileges {
 
 impl Privileges {
     pub(super) async fn read(session: &mut Session) -> Result<Self> {
-        let columns = list(COLUMNS.map(|(column, name)| format!("if({column}_priv = 'Y', '{name}', null)")));
-        let (users, roles) = match session.flavor {
-            Flavor::MySql => {
-                (include_str!("queries/users_mysql.sql"), "select to_user, from_user from mysql.role_edges")
-            }
-            Flavor::MariaDb => {
-                (include_str!("queries/users_mariadb.sql"), "select user, role from mysql.roles_mapping")
-            }
-        };
+        let [users, grants, roles] = queries(session.flavor);
         let mut all = Self::default();
-        for row in session.query(&render(users, &[("@privileges@", &columns)])).await? {
+        for row in session.query(&users).await? {
             if !row.flag(1) {
                 all.users.insert(row.text(0));
             }
             all.grant(row.text(0), Level::Global, &row.text(2));
         }
-        for row in
-            session.query(&render(include_str!("queries/grants.sql"), &[("@privileges@", &columns)])).await?
-        {
+        for row in session.query(&grants).await? {
             let (user, name) = (row.text(0), QualifiedName::new(row.text(2), row.text(3)));
             let (user, level) = match row.text(1).as_str() {
                 // A schema privilege of the anonymous user applies to every user.
@@ -121,11 +112,10 @@ impl Privileges {
             };
             all.grant(user, level, &row.text(4));
         }
-        let proxies = "select user, proxied_user from mysql.proxies_priv where proxied_user <> ''";
-        for row in session.query(&format!("{roles}; {proxies}")).await? {
+        for row in session.query(&roles).await? {
             all.roles.entry(row.text(0)).or_default().insert(row.text(1));
         }
-        for row in session.query("show global variables like 'mandatory_roles'").await? {
+        for row in session.query(MANDATORY_ROLES).await? {
             let roles = row.text(1);
             let names =
                 roles.split(',').map(|role| user_of(role).trim_matches([' ', '`', '\'', '"']).to_owned());
@@ -171,23 +161,38 @@ impl Privileges {
     }
 }
 
-/// Fails unless the catalogue shows this session every table, foreign key, routine and session. It hides the
-/// others without an error, and the audit would then find nothing.
-pub(super) async fn require_full_view(session: &mut Session) -> Result<()> {
-    let grants: Vec<_> = session.query("show grants").await?.iter().map(|row| row.text(0)).collect();
-    let has = |privilege: &str| {
-        let global = grants.iter().filter_map(|line| line.strip_prefix("GRANT ")?.split_once(" ON *.* TO "));
-        let mut held = global.flat_map(|(privileges, _)| privileges.split(',')).map(str::trim);
-        held.any(|held| held == privilege || held == "ALL PRIVILEGES")
-            && !grants.iter().any(|line| line.starts_with("REVOKE") && line.contains(privilege))
+/// The queries of users, grants and roles.
+fn queries(flavor: Flavor) -> [String; 3] {
+    let columns = list(COLUMNS.map(|(column, name)| format!("if({column}_priv = 'Y', '{name}', null)")));
+    let (users, roles) = match flavor {
+        Flavor::MySql => (
+            include_str!("queries/users_mysql.sql"),
+            "select cast(to_user as binary), cast(from_user as binary) from mysql.role_edges",
+        ),
+        Flavor::MariaDb => {
+            (include_str!("queries/users_mariadb.sql"), "select user, role from mysql.roles_mapping")
+        }
     };
-    let routines = (session.flavor == Flavor::MySql).then_some("SHOW_ROUTINE");
-    ["REFERENCES", "PROCESS"].into_iter().chain(routines).find(|name| !has(name)).map_or(Ok(()), |missing| {
-        Err(Error::refused(format!(
-            "the operator's user needs {missing} on *.* to read the whole catalogue: apply the output of \
-             `fencedlock guard print`"
-        )))
-    })
+    let proxies = "select user, proxied_user from mysql.proxies_priv where proxied_user <> ''";
+    let fill = |query| render(query, &[("@privileges@", &columns)]);
+    [fill(users), fill(include_str!("queries/grants.sql")), format!("{roles} union all {proxies}")]
+}
+
+/// Changes whenever the result of [`Privileges::read`] or the session's own privileges do. The server sums
+/// the rows, so their number does not affect the size of the answer.
+pub(super) async fn digest(session: &mut Session) -> Result<String> {
+    let sum = |(query, width): (&String, usize)| {
+        let names = || (0..width).map(|index| format!("c{index}"));
+        let values = list(names().map(|name| format!("cast({name} as binary)")));
+        format!(
+            "with t ({}) as (\n{query}) select count(*), sum(crc32(concat_ws(x'00', {values}))) from t",
+            list(names())
+        )
+    };
+    let sums: Vec<_> = queries(session.flavor).iter().zip([3, 5, 2]).map(sum).collect();
+    let rows = session.query(&format!("{}; {MANDATORY_ROLES}; show grants", sums.join("; "))).await?;
+    let texts: Vec<_> = rows.iter().flat_map(|row| [row.text(0), row.text(1)]).collect();
+    Ok(hash(texts.iter().map(String::as_str)))
 }
 
 /// The routines of applications that run as their definer.

@@ -8,7 +8,7 @@ use sqlx::{
 };
 
 use super::{
-    error::{Error, Result},
+    error::{DEADLOCK, Error, LOCK_WAIT_TIMEOUT, Result, TABLE_SKIPPED},
     quote::{LOGIN, literal},
 };
 use crate::boundary::error::BackendError;
@@ -51,6 +51,19 @@ impl Row {
     }
 }
 
+/// The result of a query of the catalogue.
+pub(super) struct Listing<T> {
+    pub(super) items: Vec<T>,
+    /// Whether the server skipped a table.
+    pub(super) is_partial: bool,
+}
+
+impl<T> Listing<T> {
+    pub(super) fn complete(self) -> Result<Vec<T>> {
+        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(self.items) }
+    }
+}
+
 pub(super) struct Session {
     connection: Option<MySqlConnection>,
     options: MySqlConnectOptions,
@@ -67,12 +80,12 @@ impl Session {
         let mut session = Self { connection, options, id: 0, login: String::new(), flavor: Flavor::MySql };
         session.flavor =
             flavor(&session.one("select version()").await?.text(0)).map_err(Error::Unsupported)?;
-        let uncached = match session.flavor {
+        let own_settings = match session.flavor {
             Flavor::MySql => "set session information_schema_stats_expiry = 0;",
-            Flavor::MariaDb => "",
+            Flavor::MariaDb => "set session max_error_count = 65535, sql_notes = 1;",
         };
         let identify = format!("select connection_id(), {LOGIN}, @@global.read_only");
-        let row = session.one(&format!("{SQL_MODE}; {SETTINGS}; {uncached} {identify}")).await?;
+        let row = session.one(&format!("{SQL_MODE}; {SETTINGS}; {own_settings} {identify}")).await?;
         if !matches!(row.text(2).as_str(), "0" | "OFF") {
             return Err(Error::refused("the server is read-only: point the connection at the primary"));
         }
@@ -89,6 +102,18 @@ impl Session {
     pub(super) async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
         Ok(connection.fetch_all(AssertSqlSafe(sql.to_owned())).await?.into_iter().map(Row).collect())
+    }
+
+    /// Runs one query of `information_schema`. MariaDB skips a table that DDL has locked exclusively, with only
+    /// a warning: after `lock_wait_timeout`, or at once if the session holds a named lock.
+    pub(super) async fn list(&mut self, sql: &str) -> Result<Listing<Row>> {
+        let items = self.query(sql).await?;
+        let is_skip = |warning: &Row| {
+            matches!(u16::try_from(warning.number(1)), Ok(LOCK_WAIT_TIMEOUT | DEADLOCK | TABLE_SKIPPED))
+        };
+        let is_partial =
+            self.flavor == Flavor::MariaDb && self.query("show warnings").await?.iter().any(is_skip);
+        Ok(Listing { items, is_partial })
     }
 
     pub(super) async fn one(&mut self, sql: &str) -> Result<Row> {

@@ -17,6 +17,14 @@ pub(super) const SCHEMA: &str = "fencedlock";
 pub(super) const EVENTS: [&str; 3] = ["INSERT", "UPDATE", "DELETE"];
 /// The server's limit for the message of an error.
 const MAX_MESSAGE: usize = 128;
+/// The refusal of a current claim in an old transaction. The worker libraries look for "snapshot is older".
+pub(super) const OLD_SNAPSHOT: &str = "fencedlock: the snapshot is older than the claim: begin the transaction \
+                                       after taking the lock, or use READ COMMITTED";
+/// Unless a session logs rows, every read in a trigger locks, and so does not show the snapshot. The operator
+/// reports such a server. It cannot see a session that differs from the server, so the guard refuses that.
+const HAS_SERVER_FORMAT: &str = "@@binlog_format in ('ROW', @@global.binlog_format) or not @@log_bin";
+const OTHER_FORMAT: &str =
+    "fencedlock: the binlog_format of this session is not ROW, so its snapshot cannot be checked: reconnect";
 /// The primary key of a row that a trigger records. It starts with one of the [`SEPARATORS`].
 const ROW_ID: &str = "concat(lpad(connection_id() % 1000, 3, '0'), '-', uuid())";
 /// Permanent rows that give each session its own gap in a table of records. When MySQL undoes a statement, it
@@ -73,6 +81,8 @@ pub(super) struct Template {
     pub(super) is_shared: bool,
     pub(super) shared_with: Vec<String>,
     pub(super) writers: Vec<String>,
+    /// Whether this is the guard of the previous release: see [`Self::previous`].
+    is_previous: bool,
     /// Replacements in the rendered text, with which tests inject defects.
     pub(super) defects: Vec<(String, String)>,
 }
@@ -92,6 +102,7 @@ impl Template {
             is_shared: false,
             shared_with: Vec::new(),
             writers: Vec::new(),
+            is_previous: false,
             defects: Vec::new(),
         }
     }
@@ -115,6 +126,12 @@ impl Template {
     pub(super) fn canary(&self) -> Self {
         let id = guard_id(&self.id);
         Self { id, boundary: String::new(), lock: format!("canary:{}", self.id), ..self.clone() }
+    }
+
+    /// The guard that the previous release installed for the same declaration. It refuses former owners, but
+    /// not old snapshots, so it is good enough for a takeover but not for a proof.
+    pub(super) fn previous(&self) -> Self {
+        Self { is_previous: true, ..self.clone() }
     }
 
     /// The ID as a literal.
@@ -158,8 +175,8 @@ impl Template {
         [self.counter(), self.refusals(), self.claims_seen(), self.canary_table(), self.shared_canary_table()]
     }
 
-    /// Whether the guard records valid claims of writers, for `NoClaimSeen`.
-    pub(super) const fn records_claims(&self) -> bool {
+    /// Whether some users may write without a claim.
+    pub(super) const fn has_other_writers(&self) -> bool {
         !self.shared_with.is_empty()
     }
 
@@ -176,7 +193,7 @@ impl Template {
         format!("{}{epoch}@{holder}", prefix(&self.lock))
     }
 
-    /// The message of one of the guard's two refusals.
+    /// The message that refuses a missing or stale claim.
     pub(super) fn message(&self, number: u16) -> String {
         let problem = if number == NO_CLAIM { "has no claim for" } else { "is not from the owner of" };
         format!("fencedlock: this write {problem} lock {}", self.lock).chars().take(MAX_MESSAGE).collect()
@@ -196,65 +213,76 @@ impl Template {
     }
 
     /// The body of the triggers on a table.
+    ///
+    /// A locking read shows the newest fence, and a plain read the one in the transaction's snapshot. Mode
+    /// Enforce needs both, and mode Observe has only the plain one. That read always sets `problem`: it is an
+    /// aggregate, and its LIMIT overrides the session's `sql_select_limit`.
+    ///
+    /// MySQL keeps a parsed copy of the body for each open table, in blocks that grow by half. One more statement
+    /// can need the next block.
     pub(super) fn trigger_body(&self, table: &QualifiedName) -> String {
-        let is_enforced = self.mode == GuardMode::Enforce;
+        // Mode Observe must not fail a write because the guard's tables are gone, unreadable, locked or new.
+        const IGNORE_ERRORS: &str = "declare exit handler for 1142, 1146, 1205, 1412 begin end;";
+        let (ignore_errors, check, refuse, previous) = match self.mode {
+            GuardMode::Enforce => (
+                "",
+                include_str!("sql/enforce_check.sql"),
+                include_str!("sql/enforce_refuse.sql"),
+                include_str!("sql/previous/enforce.sql"),
+            ),
+            GuardMode::Observe => (
+                IGNORE_ERRORS,
+                include_str!("sql/observe_check.sql"),
+                include_str!("sql/observe_refuse.sql"),
+                include_str!("sql/previous/observe.sql"),
+            ),
+        };
+        let if_shared = |sql| if self.has_other_writers() { sql } else { "" };
+        let admit = "if @fencedlock_claim is null and @is_other_writer@ then leave guard; end if;";
+        let mut values = self.trigger_values(table);
+        let parts = [
+            ("@admit_other_writers@", if_shared(admit)),
+            ("@ignore_errors@", ignore_errors),
+            ("@check@", check),
+            ("@refuse@", refuse),
+            ("@record_claim@", if_shared(include_str!("sql/previous/record_claim.sql"))),
+        ]
+        .map(|(placeholder, sql)| (placeholder, fill(sql, &values)));
+        values.extend(parts);
+        let body = if self.is_previous { previous } else { include_str!("sql/trigger.sql") };
+        self.with_defects(&fill(body, &values))
+    }
+
+    fn trigger_values(&self, table: &QualifiedName) -> Vec<(&'static str, String)> {
         let is_one_of = |users: &[String]| match users {
             [] => "false".to_owned(),
             users => format!("{LOGIN} in ({})", list(users.iter().map(|user| literal(user)))),
         };
-        let is_other_writer = is_one_of(&self.shared_with);
+        let (key, slot) = (self.key(), slot_of("offered"));
         let fence = if self.has_keys {
-            let slot = slot_of("offered");
-            format!(
-                "{SCHEMA}.key_fences f force index (primary) where f.id = {slot} and f.guard = {}",
-                self.key()
-            )
+            format!("{SCHEMA}.key_fences f force index (primary) where f.id = {slot} and f.guard = {key}")
         } else {
-            format!("{SCHEMA}.fences f where f.guard = {}", self.key())
+            format!("{SCHEMA}.fences f where f.guard = {key}")
         };
-        let claim_values = [
-            ("@marker@", format!("@fencedlock_seen_{}", self.id)),
-            ("@is_writer@", is_one_of(&self.writers)),
-            ("@claims_seen@", self.claims_seen().quoted()),
-            ("@row_id@", ROW_ID.to_owned()),
-            ("@writers@", self.writers_hash()),
-        ];
-        let only_if = |condition: bool, sql: String| if condition { sql } else { String::new() };
-        let admit = format!("if @fencedlock_claim is null and {is_other_writer} then leave guard; end if;");
-        // Mode Observe must not fail a write because the guard's tables are gone, unreadable, locked or new.
-        let ignore = "declare exit handler for 1142, 1146, 1205, 1412 begin end;".to_owned();
-        let values = [
-            ("@admit_other_writers@", only_if(!self.shared_with.is_empty(), admit)),
-            ("@ignore_errors@", only_if(!is_enforced, ignore)),
+        vec![
             ("@line_start@", format!("concat(x'0a', {})", literal(&prefix(&self.lock)))),
             ("@fence@", fence),
-            ("@lock_fence@", only_if(is_enforced, " lock in share mode".to_owned())),
-            ("@refuse_stale@", self.refusal(table, NOT_OWNER)),
-            ("@is_other_writer@", is_other_writer),
-            ("@refuse_unclaimed@", self.refusal(table, NO_CLAIM)),
-            (
-                "@record_claim@",
-                only_if(self.records_claims(), fill(include_str!("sql/record_claim.sql"), &claim_values)),
-            ),
-        ];
-        self.with_defects(&fill(include_str!("sql/trigger.sql"), &values))
-    }
-
-    fn refusal(&self, table: &QualifiedName, number: u16) -> String {
-        let values = [
+            ("@has_server_format@", HAS_SERVER_FORMAT.to_owned()),
+            ("@is_writer@", is_one_of(&self.writers)),
+            ("@is_other_writer@", is_one_of(&self.shared_with)),
+            ("@no_claim@", literal(&self.message(NO_CLAIM))),
+            ("@not_owner@", literal(&self.message(NOT_OWNER))),
+            ("@old_snapshot@", literal(OLD_SNAPSHOT)),
+            ("@other_format@", literal(OTHER_FORMAT)),
             ("@count@", format!("insert ignore into {} (id) values (1);", self.counter().quoted())),
             ("@refusals@", self.refusals().quoted()),
             ("@row_id@", ROW_ID.to_owned()),
             ("@login@", LOGIN.to_owned()),
             ("@target@", literal(&table.to_string())),
-            ("@state@", sqlstate(number)),
-            ("@number@", number.to_string()),
-            ("@message@", literal(&self.message(number))),
-        ];
-        match self.mode {
-            GuardMode::Enforce => fill(include_str!("sql/refuse.sql"), &values),
-            GuardMode::Observe => fill(include_str!("sql/observe.sql"), &values),
-        }
+            ("@marker@", format!("@fencedlock_seen_{}", self.id)),
+            ("@claims_seen@", self.claims_seen().quoted()),
+            ("@writers@", self.writers_hash()),
+        ]
     }
 
     /// The candidates for the name of a trigger. A renamed table keeps its triggers, so the first may be taken.
@@ -317,7 +345,7 @@ pub(super) fn create_trigger(
 
 /// The primary key of a key's fence, which its claims contain: `lock=epoch@slot-random`. A lookup by it
 /// locks no gap, even for a stale claim.
-fn slot_of(claim: &str) -> String {
+pub(super) fn slot_of(claim: &str) -> String {
     format!("cast(left(substring_index(substring_index({claim}, '@', -1), '-', 1), 18) as unsigned)")
 }
 

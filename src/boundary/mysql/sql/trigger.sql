@@ -2,21 +2,17 @@ guard: begin
   @admit_other_writers@
   begin
     declare rest mediumblob default concat(x'0a', cast(@fencedlock_claim as binary));
-    declare offered, admitted mediumblob;
+    declare offered, admitted, problem mediumblob;
     @ignore_errors@
-    while locate(@line_start@, rest) > 0 do
-      set rest = substring(rest, locate(@line_start@, rest) + 1), offered = substring_index(rest, x'0a', 1), admitted = null;
-      select f.claim into admitted from @fence@@lock_fence@;
-      if not (admitted <=> offered) then
-        @refuse_stale@
-      end if;
+    while problem is null and locate(@line_start@, rest) > 0 do
+      set rest = substring(rest, locate(@line_start@, rest) + 1), offered = substring_index(rest, x'0a', 1);
+      @check@
     end while;
-    if offered is null then
-      if not (@is_other_writer@) then
-        @refuse_unclaimed@
-      end if;
-      leave guard;
+    if problem is not null or offered is null and not (@is_other_writer@) then
+      @refuse@
+    elseif offered is not null and not (@marker@ <=> unix_timestamp() div 60) and @is_writer@ then
+      set @marker@ = unix_timestamp() div 60;
+      insert into @claims_seen@ (id, writers) values (@row_id@, @writers@);
     end if;
-    @record_claim@
   end;
 end

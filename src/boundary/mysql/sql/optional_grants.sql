@@ -1,0 +1,25 @@
+-- Managed services withhold two privileges. The procedure grants each of them, or else its substitute.
+create schema if not exists fencedlock;
+drop procedure if exists fencedlock.grant_privileges;
+delimiter $$
+create procedure fencedlock.grant_privileges() sql security invoker begin
+  begin
+    declare exit handler for 1045, 1227, 1698 begin
+      grant select on *.* to @operator@;
+      select 'You may not grant SHOW_ROUTINE, so the operator got SELECT on all schemas instead.' as note;
+    end;
+    grant process /*!80029 , show_routine */ on *.* to @operator@;
+  end;
+  begin
+    declare exit handler for 1045, 1227, 1698 begin
+      declare exit handler for sqlexception
+        select 'You may not grant CONNECTION_ADMIN, so the operator cannot terminate a stalled owner.' as note;
+      grant execute on procedure mysql.rds_kill to @operator@;
+    end;
+    grant /*M!100600 connection admin */ /*!80029 connection_admin */ on *.* to @operator@;
+  end;
+end
+$$
+delimiter ;
+call fencedlock.grant_privileges();
+drop procedure fencedlock.grant_privileges;

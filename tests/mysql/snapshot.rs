@@ -1,0 +1,143 @@
+//! Owners whose snapshot is older than their claim, and so lacks the last writes of the former owner.
+
+use fencedlock::boundary::{mysql::MySql, proof::conclude};
+use k8s_openapi::jiff::Timestamp;
+use serde_json::json;
+
+use crate::support::*;
+
+const INCREMENT: &str = "select v + 1 into @next from app.t; update app.t set v = @next";
+const WITHOUT_CHECK: (&str, &str) = ("not (max(f.claim) <=> offered)", "max(f.claim) = 'never'");
+
+/// A lock with a Lease or with keys.
+struct Lock<'a> {
+    server: &'a Server,
+    backend: MySql,
+    has_keys: bool,
+}
+
+impl<'a> Lock<'a> {
+    fn new(server: &'a Server, mode: &str, has_keys: bool) -> Self {
+        let backend = server.backend(&boundary(mode, json!({}))).with_database_epochs(Some(has_keys));
+        Self { server, backend, has_keys }
+    }
+
+    /// Begins the next term, and returns its claim.
+    async fn hand_over(&self) -> String {
+        if self.has_keys {
+            return self.server.session("worker").await.take("team/a", "k").await;
+        }
+        let epoch =
+            self.server.sql("select coalesce(max(epoch), 0) + 1 from fencedlock.fences").parse().unwrap();
+        activate(&self.backend, epoch).await;
+        claim(epoch)
+    }
+
+    /// A worker reads, another increments a counter, and the first takes over and increments it in the same
+    /// transaction. Returns its refusal and the counter, which is 2 unless it was refused or an update was lost.
+    async fn increment_twice(&self, level: &str) -> (Option<String>, String) {
+        let mut first = self.server.claiming("worker", &self.hand_over().await).await;
+        first.text("update app.t set v = '0'").await;
+        let mut second = self.server.session("worker").await;
+        second
+            .text(&format!(
+                "set transaction isolation level {level}; start transaction; select count(*) from app.work"
+            ))
+            .await;
+        first.text(INCREMENT).await;
+        second.claim(&self.hand_over().await).await;
+        let refusal = second.refusal(INCREMENT).await;
+        second.text("commit").await;
+        let counter = self.server.sql("select v from app.t");
+        assert_eq!(second.code(&format!("start transaction; {INCREMENT}; commit")).await, OK);
+        (refusal, counter)
+    }
+}
+
+fn server(options: &[&str]) -> Server {
+    let server = Server::with_options(options);
+    server.sql("create table app.work (n int)");
+    server
+}
+
+#[tokio::test]
+async fn an_old_snapshot_is_refused_with_and_without_a_binary_log() {
+    for options in [&[][..], &["--skip-log-bin", "--binlog-format=MIXED"]] {
+        let server = server(options);
+        for has_keys in [false, true] {
+            let lock = Lock::new(&server, "Enforce", has_keys);
+            prove(&lock.backend).await;
+            for level in ISOLATION_LEVELS {
+                let (refusal, counter) = lock.increment_twice(level).await;
+                if level == "repeatable read" {
+                    let refusal = refusal.unwrap();
+                    assert!(
+                        refusal.starts_with("FL002") && refusal.contains("snapshot is older"),
+                        "{refusal}"
+                    );
+                    assert!(refusal.ends_with("READ COMMITTED") && counter == "1", "{refusal} {counter}");
+                } else {
+                    assert_eq!((refusal, counter.as_str()), (None, "2"), "{level}");
+                }
+            }
+        }
+        if is_mariadb() {
+            server.sql("set global innodb_snapshot_isolation = on");
+            let lock = Lock::new(&server, "Enforce", true);
+            prove(&lock.backend).await;
+            assert!(lock.increment_twice("repeatable read").await.0.unwrap().contains("Record has changed"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_guard_without_the_check_loses_an_update_and_fails_the_probe() {
+    let server = server(&[]);
+    for has_keys in [false, true] {
+        let mut lock = Lock::new(&server, "Enforce", has_keys);
+        lock.backend = lock.backend.with_defect(WITHOUT_CHECK.0, WITHOUT_CHECK.1);
+        let (findings, proof) =
+            conclude(&examine(&lock.backend).await.examination, None, Some(1), Timestamp::now());
+        assert!(proof.is_none() && findings.stale_accepted.unwrap().contains("snapshot is older"));
+        assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
+    }
+}
+
+#[tokio::test]
+async fn observe_counts_an_old_snapshot() {
+    let server = server(&[]);
+    for has_keys in [false, true] {
+        let lock = Lock::new(&server, "Observe", has_keys);
+        let before = examine(&lock.backend).await.examination.refused.unwrap();
+        assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
+        let examination = examine(&lock.backend).await.examination;
+        assert_eq!(examination.refused, Some(before + 1));
+        assert!(examination.last_refused.unwrap().contains("snapshot is older"));
+    }
+}
+
+#[tokio::test]
+async fn a_mixed_binary_log_hides_the_snapshot_and_prevents_a_proof() {
+    let server = server(&[]);
+    server.sql("set global binlog_format = 'MIXED'");
+    let lock = Lock::new(&server, "Enforce", false);
+    let (findings, proof) =
+        conclude(&examine(&lock.backend).await.examination, None, Some(1), Timestamp::now());
+    assert!(proof.is_none() && findings.stale_accepted.is_none(), "{findings:#?}");
+    assert!(findings.bypass.unwrap().contains("binlog_format MIXED"));
+    assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
+
+    // A session keeps its format, and the operator cannot see it.
+    let current = lock.hand_over().await;
+    let mut mixed = server.claiming("worker", &current).await;
+    let mut statement = server.claiming("admin", &current).await;
+    statement.text("set session binlog_format = 'STATEMENT'").await;
+    server.sql("set global binlog_format = 'ROW'");
+    prove(&lock.backend).await;
+    for session in [&mut mixed, &mut statement] {
+        assert!(session.refusal(INSERT).await.unwrap().contains("reconnect"));
+    }
+    assert_eq!(server.claiming("worker", &current).await.code(INSERT).await, OK);
+    examine(&lock.backend.with_defect("@@binlog_format in", "'ROW' in")).await;
+    assert_eq!(mixed.code(INSERT).await, OK);
+}
