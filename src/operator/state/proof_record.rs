@@ -20,6 +20,7 @@ use crate::{
     },
     boundary::{
         Fence, MovedBy, Urgency,
+        mysql::has_outdated_proof,
         proof::{self, Examination, OtherGuard, ProbeResults, Proven, conclude},
     },
     epoch::Epoch,
@@ -264,10 +265,11 @@ impl ProofRecord {
     /// Initialises a record from the boundary's status, as at start-up.
     pub(super) fn from_boundary(boundary: &WriteBoundary, now: Timestamp) -> Self {
         let status = boundary.status.as_ref();
+        let evidence = status.filter(|_| !has_outdated_proof(boundary));
         let is_current =
             status.is_some_and(|status| status.observed_generation == boundary.metadata.generation);
-        let (findings, is_good) = status.filter(|_| is_current).map_or_else(Default::default, from_status);
-        let proven = status.and_then(|status| status.proof.as_ref()).map(Proven::recorded);
+        let (findings, is_good) = evidence.filter(|_| is_current).map_or_else(Default::default, from_status);
+        let proven = evidence.and_then(|status| status.proof.as_ref()).map(Proven::recorded);
         // A proof dated in the future has no valid age and is repeated.
         let age = proven.as_ref().and_then(|proven| Duration::try_from(now.duration_since(proven.at)).ok());
         // A valid proof keeps its schedule. Otherwise, examine the boundary now.
