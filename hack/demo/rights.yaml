@@ -90,10 +90,10 @@ rules:
   resources: [validatingadmissionpolicies, validatingadmissionpolicybindings, mutatingadmissionpolicies, mutatingadmissionpolicybindings]
   resourceNames: [fencedlock-guard, fencedlock-create, fencedlock-observe, fencedlock-named, fencedlock-carry]
   verbs: [get, list, watch]
-# It looks for subjects that could go around the guard. It reads who may do what, and changes nothing.
+# It looks for subjects that could go around the guard. It reads who may do what, follows changes, and changes nothing.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [roles, rolebindings, clusterroles, clusterrolebindings]
-  verbs: [list]
+  verbs: [list, watch]
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   verbs: [get]

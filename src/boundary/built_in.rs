@@ -218,9 +218,11 @@ impl Backends for BuiltInBackends {
                 let owners = lock.map(kubernetes::coverage::LockOwners::from_lock).unwrap_or_default();
                 let input_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&owners);
                 let Self { client, kubernetes, .. } = self.clone();
+                let name = boundary.name_any();
                 let read = |previous| {
                     async move {
-                        kubernetes::coverage::read(&client, &kubernetes, &namespace, &spec, &owners, previous)
+                        let boundary = (namespace.as_str(), name.as_str());
+                        kubernetes::coverage::read(&client, &kubernetes, boundary, &spec, &owners, previous)
                             .await
                     }
                     .boxed()

@@ -51,6 +51,7 @@ mod present;
 #[allow(dead_code, reason = "shared with tests/cli.rs, which uses the rest")]
 #[path = "../support/project.rs"]
 mod project;
+mod rbac_changes;
 mod recover;
 mod redis;
 #[allow(dead_code, reason = "shared with tests/redis, which uses the rest")]

@@ -8,6 +8,7 @@ use kube::{
 };
 
 use super::{
+    api_servers::{api_error, is_gone},
     stamp::{self, ObjectFence, Stamp, StampError, is_ahead},
     targets::ResolvedTarget,
 };
@@ -65,19 +66,19 @@ pub(super) async fn stamp_object(
         let params = PatchParams { field_manager: Some("fencedlock".into()), ..PatchParams::default() };
         match api.patch_metadata(&name, &params, &Patch::Merge(stamp.patch(&object))).await {
             Ok(_) => return Ok(true),
-            Err(kube::Error::Api(status)) if status.code == 404 => return Ok(false),
+            Err(error) if is_gone(&error, &name) => return Ok(false),
             // The object or its fence changed concurrently, so reread it.
             Err(kube::Error::Api(status)) if status.code == 409 => {}
             Err(error) => {
-                return Err(StampError::Failed(super::api_servers::api_error(
+                return Err(StampError::Failed(api_error(
                     format_args!("{name:?} could not be fenced"),
                     &error,
                 )));
             }
         }
-        match api.get_metadata_opt(&name).await {
-            Ok(Some(latest)) => object = latest.metadata,
-            Ok(None) => return Ok(false),
+        match api.get_metadata(&name).await {
+            Ok(latest) => object = latest.metadata,
+            Err(error) if is_gone(&error, &name) => return Ok(false),
             Err(error) => return Err(StampError::Failed(BackendError::Unreachable(error.to_string()))),
         }
     }

@@ -321,6 +321,13 @@ impl OperatorIdentity {
     }
 }
 
+/// Whether the API server answered that this object does not exist. A 404 response that names no object comes
+/// from a proxy, or from a server that does not serve the kind at the moment, and proves nothing.
+pub(super) fn is_gone(error: &kube::Error, name: &str) -> bool {
+    matches!(error, kube::Error::Api(status)
+        if status.is_not_found() && status.details.as_ref().is_some_and(|details| details.name == name))
+}
+
 /// Converts a failed API request to a backend error.
 pub(in crate::boundary) fn api_error(context: impl fmt::Display, error: &kube::Error) -> BackendError {
     match error {

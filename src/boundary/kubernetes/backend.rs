@@ -2,7 +2,10 @@
 
 use std::{fmt, sync::Arc};
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use futures::{
+    FutureExt, TryFutureExt,
+    future::{BoxFuture, join},
+};
 use kube::Client;
 
 use super::{
@@ -12,6 +15,7 @@ use super::{
     default_exemptions::{all_default_exemptions, default_exemptions},
     named_targets::{self, NamedTargetRecord},
     policies,
+    rbac_watch::RbacWatch,
     stamp::{self, ExemptUsers, ObjectFence, Stamp, StampError, fence, is_ahead},
     targets::{self, ResolvedTarget, ResolvedTargets},
     watch::{self, PolicyWatch, WatchFailures, WatchedBoundary},
@@ -42,9 +46,24 @@ pub struct Kubernetes {
 #[derive(Clone, Default)]
 pub(crate) struct KubernetesState {
     pub(crate) rbac: Arc<rbac::RbacCache>,
+    pub(crate) rbac_watch: Arc<RbacWatch>,
     policies: Arc<PolicyWatch>,
     pub(super) watch_failures: Arc<WatchFailures>,
     pub(crate) servers: ApiServers,
+}
+
+impl KubernetesState {
+    /// Reports the cluster-wide changes that concern the boundary `(namespace, name)`, until the future is
+    /// dropped: those of RBAC, and those of the guard's policies, which also hold the chart's exemptions.
+    pub(crate) fn follow(
+        &self,
+        client: &Client,
+        boundary: (&str, &str),
+        on_change: &ChangeCallback,
+    ) -> impl Future<Output = ()> + use<> {
+        let rbac = self.rbac_watch.follow(client, &self.rbac, boundary, Arc::clone(on_change));
+        join(rbac, self.policies.follow(client, Arc::clone(on_change))).map(drop)
+    }
 }
 
 impl fmt::Debug for Kubernetes {
@@ -272,14 +291,8 @@ impl Backend for Kubernetes {
         let targets = self.spec.targets.clone();
         let boundary =
             WatchedBoundary { client, namespace: self.namespace.clone(), name: self.name.clone(), targets };
-        Some(
-            watch::follow(
-                boundary,
-                Arc::clone(&self.shared.policies),
-                Arc::clone(&self.shared.watch_failures),
-                on_change,
-            )
-            .boxed(),
-        )
+        let cluster = self.shared.follow(&self.client, (&self.namespace, &self.name), &on_change);
+        let namespace = watch::follow(boundary, Arc::clone(&self.shared.watch_failures), on_change);
+        Some(join(cluster, namespace).map(drop).boxed())
     }
 }

@@ -15,7 +15,9 @@ use super::{
         gather::pod_service_account,
         rbac::{self, Rbac},
     },
-    cluster_exemptions, stamp, targets,
+    cluster_exemptions,
+    rbac_watch::RbacCheck,
+    stamp, targets,
 };
 use crate::{
     api::{FencedLock, KubernetesBoundary, KubernetesTarget, subject::Subject},
@@ -66,7 +68,7 @@ impl LockOwners {
 pub(crate) async fn read(
     client: &Client,
     shared: &KubernetesState,
-    namespace: &str,
+    boundary @ (namespace, _): (&str, &str),
     spec: &KubernetesBoundary,
     owners: &LockOwners,
     previous: Vec<String>,
@@ -78,7 +80,11 @@ pub(crate) async fn read(
             None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
             None => {
                 let rbac = rbac::read(client, &shared.rbac, &[namespace].into()).await?;
-                possible_owners(&rbac, namespace, spec, &owners.lease)
+                let (namespace, spec, lease) = (namespace.to_owned(), spec.clone(), owners.lease.clone());
+                let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
+                let accounts = find(&rbac);
+                shared.rbac_watch.record(boundary, RbacCheck::PossibleOwners, &rbac, find);
+                accounts
             }
         };
     if let Ok(accounts) = &mut accounts {
@@ -93,7 +99,7 @@ pub(crate) async fn read(
         Ok(accounts) if accounts.len() > MAX_ACCOUNTS => {
             (Vec::new(), Err(format!("more than {MAX_ACCOUNTS} accounts may own the lock")))
         }
-        Ok(accounts) => (accounts.clone(), Ok(writable_by(client, shared, &accounts).await?)),
+        Ok(accounts) => (accounts.clone(), Ok(writable_by(client, shared, boundary, accounts).await?)),
         Err(reason) => (Vec::new(), Err(reason)),
     };
     let writable = writable.map_err(|reason| {
@@ -178,17 +184,25 @@ async fn has_former_owner(client: &Client, account: &str, owners: &LockOwners) -
     Ok(pods.iter().filter_map(|pod| pod.metadata.uid.as_ref()).any(|uid| owners.former_pods.contains(uid)))
 }
 
+/// Splits each `namespace/name`.
+fn split(accounts: &[String]) -> Vec<(&str, &str)> {
+    accounts.iter().filter_map(|account| account.split_once('/')).collect()
+}
+
 async fn writable_by(
     client: &Client,
     shared: &KubernetesState,
-    accounts: &[String],
+    boundary: (&str, &str),
+    accounts: Vec<String>,
 ) -> Result<Vec<Writable>, BackendError> {
-    let accounts: Vec<_> = accounts.iter().filter_map(|account| account.split_once('/')).collect();
-    let rbac = rbac::read_for_accounts(client, &shared.rbac, &accounts).await?;
-    let mut writable: Vec<_> = rbac
-        .rules_of(&accounts)
-        .flat_map(|(namespace, rule)| coverage::rbac::writable(rule, namespace))
-        .collect();
+    let rbac = rbac::read_for_accounts(client, &shared.rbac, &split(&accounts)).await?;
+    let find = move |rbac: &Rbac| -> Vec<_> {
+        rbac.rules_of(&split(&accounts))
+            .flat_map(|(namespace, rule)| coverage::rbac::writable(rule, namespace))
+            .collect()
+    };
+    let mut writable = find(&rbac);
+    shared.rbac_watch.record(boundary, RbacCheck::Coverage, &rbac, find);
     let resources: BTreeSet<_> = writable.iter().filter_map(coverage::rbac::guardable).collect();
     let mut labels = HashMap::new();
     for (namespace, resource) in resources {

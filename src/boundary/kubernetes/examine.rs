@@ -15,11 +15,14 @@ use super::{
     default_exemptions::{all_default_exemptions, default_exemptions},
     named_targets::{NamedTargetRecord, RecordData},
     policies,
+    rbac_watch::RbacCheck,
     stamp::{self, ExemptUsers, ObjectFence, Stamp, StampError, fence, is_ahead},
     targets::{self, ResolvedTarget, ResolvedTargets},
 };
 use crate::{
-    api::{ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch},
+    api::{
+        ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch, subject::parse_service_account,
+    },
     apiserver,
     boundary::{
         backend::ExamineRequest,
@@ -29,6 +32,7 @@ use crate::{
             ProbeResults, Profile, run,
         },
     },
+    verdict::rbac::RbacPermission,
 };
 
 /// The message shown instead of a refusal count. API servers count refusals only across all boundaries.
@@ -62,6 +66,20 @@ fn combined_fence(
         )
     });
     (None, forged)
+}
+
+/// Whether the operators have each permission that fencing the targets requires.
+fn operator_access(rbac: &rbac::Rbac, context: &GuardContext) -> Vec<bool> {
+    let mut access = Vec::new();
+    for (namespace, name) in context.operators.iter().filter_map(|user| parse_service_account(user)) {
+        for (group, resource) in &context.targets {
+            access.extend([["get"], ["list"], ["patch"]].iter().map(|verb| {
+                let permission = RbacPermission::new(verb, group, resource).within(&context.namespace);
+                rbac.subjects_with(&permission).any(|(subject, _)| subject.covers(namespace, name))
+            }));
+        }
+    }
+    access
 }
 
 /// The state of the fences on the targets and in the record of named targets.
@@ -284,7 +302,20 @@ impl Kubernetes {
             ..context
         };
         let rbac = rbac::read(&self.client, &self.shared.rbac, &context.namespaces()).await?;
-        Ok(bypass::evaluate::find(&rbac, &context, self.spec.claim, &self.spec.exempt_subjects))
+        let (claim, exempt) = (self.spec.claim, self.spec.exempt_subjects.clone());
+        let found = bypass::evaluate::find(&rbac, &context, claim, &exempt);
+        self.shared.rbac_watch.record(
+            (&self.namespace, &self.name),
+            RbacCheck::Bypasses,
+            &rbac,
+            move |rbac| {
+                let rbac = rbac.within(&context.namespaces());
+                let (bypasses, _) = bypass::evaluate::find(&rbac, &context, claim, &exempt);
+                let texts: Vec<_> = bypasses.into_iter().map(|bypass| bypass.text).collect();
+                (texts, operator_access(&rbac, &context))
+            },
+        );
+        Ok(found)
     }
 
     async fn probe(

@@ -4,7 +4,8 @@
 //!
 //! Start with [`Kubernetes`]. `examine` runs an examination, `stamp` defines the labels and annotations,
 //! `targets` finds the objects, and `activate` stamps them. `policies` checks the installed policies,
-//! `canary` is the target of a proof's writes, and `bypass` audits RBAC for bypasses.
+//! `canary` is the target of a proof's writes, and `bypass` audits RBAC for bypasses. `watch` and
+//! `rbac_watch` detect changes between examinations.
 
 mod activate;
 pub(super) mod api_servers;
@@ -17,6 +18,7 @@ mod default_exemptions;
 mod examine;
 mod named_targets;
 pub(super) mod policies;
+pub(super) mod rbac_watch;
 mod stamp;
 mod targets;
 mod watch;

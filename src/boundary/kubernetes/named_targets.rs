@@ -20,7 +20,7 @@ use kube::{
 use serde_json::json;
 
 use super::{
-    api_servers::api_error,
+    api_servers::{api_error, is_gone},
     canary::is_rejection,
     stamp::{self, ExemptUsers, ObjectFence, RECORD_LABEL, RECORD_NAME, Stamp, StampError, is_ahead},
 };
@@ -399,9 +399,11 @@ impl NamedTargetRecord<'_> {
 
 /// Whether a boundary exists. A failed read is an error, so that its targets are not taken over.
 async fn boundary_exists(client: &Client, namespace: &str, boundary: &str) -> Result<bool, BackendError> {
-    let existing =
-        Api::<WriteBoundary>::namespaced(client.clone(), namespace).get_metadata_opt(boundary).await;
-    Ok(existing.map_err(|error| api_error(format_args!("get writeboundary {boundary:?}"), &error))?.is_some())
+    match Api::<WriteBoundary>::namespaced(client.clone(), namespace).get_metadata(boundary).await {
+        Ok(_) => Ok(true),
+        Err(error) if is_gone(&error, boundary) => Ok(false),
+        Err(error) => Err(api_error(format_args!("get writeboundary {boundary:?}"), &error)),
+    }
 }
 
 /// Whether a record contains these entries.
@@ -434,6 +436,22 @@ fn parse_fence(text: &str) -> Option<ObjectFence> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn only_a_response_that_names_the_boundary_shows_that_it_was_deleted() {
+        let not_found = |details| json!({"code": 404, "reason": "NotFound", "details": details}).to_string();
+        for (body, expected) in [
+            (not_found(json!({"name": "other"})), Some(false)),
+            (not_found(json!({})), None),
+            ("404 page not found".to_owned(), None),
+        ] {
+            let service = tower::service_fn(move |_| {
+                let body = kube::client::Body::from(body.clone().into_bytes());
+                async { http::Response::builder().status(404).body(body) }
+            });
+            assert_eq!(boundary_exists(&Client::new(service, "n"), "n", "other").await.ok(), expected);
+        }
+    }
 
     #[test]
     fn record_has_the_format_that_the_policy_reads() {

@@ -77,6 +77,20 @@ impl PolicyWatch {
         }
     }
 
+    /// Reports each change of the policies or their bindings, until the future is dropped.
+    pub(super) fn follow(
+        &self,
+        client: &Client,
+        on_change: ChangeCallback,
+    ) -> impl Future<Output = ()> + use<> {
+        let mut changes = self.subscribe(client);
+        async move {
+            while changes.changed().await.is_ok() {
+                on_change(Change::Guard);
+            }
+        }
+    }
+
     /// Counts the changes of the policies and their bindings.
     fn subscribe(&self, client: &Client) -> watch::Receiver<u64> {
         let mut running = self.0.lock();
@@ -144,19 +158,12 @@ pub(super) struct WatchedBoundary {
     pub(super) targets: Vec<KubernetesTarget>,
 }
 
-/// Reports changes until the future is dropped.
+/// Reports changes in the boundary's namespace until the future is dropped.
 pub(super) async fn follow(
     boundary: WatchedBoundary,
-    policies: Arc<PolicyWatch>,
     failures: Arc<WatchFailures>,
     on_change: ChangeCallback,
 ) {
-    let mut changes = policies.subscribe(&boundary.client);
-    let policy_watch = async {
-        while changes.changed().await.is_ok() {
-            on_change(Change::Guard);
-        }
-    };
     let namespace_watch = async {
         let api = Api::<PartialObjectMeta<Namespace>>::all(boundary.client.clone());
         let config = watcher::Config::default().fields(&format!("metadata.name={}", boundary.namespace));
@@ -175,7 +182,7 @@ pub(super) async fn follow(
             .enumerate()
             .map(|(index, _)| watch_with_retries(&boundary, index, &failures, &on_change)),
     );
-    futures::join!(policy_watch, namespace_watch, target_watches);
+    futures::join!(namespace_watch, target_watches);
 }
 
 /// The last known value of the namespace label that enables the fence record.

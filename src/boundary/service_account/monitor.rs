@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt, future::join};
 use k8s_openapi::jiff::Timestamp;
 use kube::runtime::{WatchStreamExt, watcher};
 use tokio::time::{sleep, timeout};
@@ -41,7 +41,13 @@ impl GuardHealth {
 
 impl AccountGuard {
     /// Reports changes until the future is dropped.
-    pub(super) async fn monitor(self, on_change: ChangeCallback) {
+    pub(super) fn monitor(self, on_change: ChangeCallback) -> impl Future<Output = ()> {
+        let boundary = (self.boundary.namespace.as_str(), self.boundary.name.as_str());
+        let cluster = self.kubernetes.follow(&self.client, boundary, &on_change);
+        join(cluster, self.monitor_guard(on_change)).map(drop)
+    }
+
+    async fn monitor_guard(self, on_change: ChangeCallback) {
         let mut account = None;
         loop {
             account = tokio::select! {

@@ -50,6 +50,36 @@ pub(crate) struct Rbac {
 }
 
 impl Rbac {
+    /// Resolves the bindings of a whole cluster.
+    pub(crate) fn from_objects(
+        cluster_roles: Vec<ClusterRole>,
+        cluster_bindings: Vec<ClusterRoleBinding>,
+        roles: Vec<Role>,
+        bindings: Vec<RoleBinding>,
+    ) -> Self {
+        let mut namespaces = BTreeMap::<String, (Vec<Role>, Vec<RoleBinding>)>::new();
+        for role in roles {
+            namespaces.entry(role.namespace().unwrap_or_default()).or_default().0.push(role);
+        }
+        for binding in bindings {
+            namespaces.entry(binding.namespace().unwrap_or_default()).or_default().1.push(binding);
+        }
+        let cluster = cluster_scope(cluster_roles, cluster_bindings);
+        let mut grants = cluster.grants.clone();
+        for (namespace, (roles, bindings)) in namespaces {
+            grants.extend(namespace_scope(&namespace, roles, bindings, Some(&cluster)).grants);
+        }
+        snapshot(grants)
+    }
+
+    /// The part that [`read`] returns for these namespaces.
+    pub(crate) fn within(&self, namespaces: &BTreeSet<&str>) -> Self {
+        let is_included = |grant: &&ResolvedBinding| {
+            grant.namespace.as_deref().is_none_or(|namespace| namespaces.contains(namespace))
+        };
+        snapshot(self.grants.iter().filter(is_included).cloned().collect())
+    }
+
     /// The rules that are bound to any of the ServiceAccounts, each with the namespace of its binding.
     pub(crate) fn rules_of<'a>(
         &'a self,
@@ -97,6 +127,14 @@ pub(crate) struct RbacCache {
     scopes: Mutex<CachedScopes>,
     /// The subjects of all RoleBindings, and when they were listed.
     bound: Mutex<Option<(Instant, BoundSubjects)>>,
+}
+
+impl RbacCache {
+    /// Discards all listings, including those that are in progress.
+    pub(crate) async fn clear(&self) {
+        *self.bound.lock().await = None;
+        self.scopes.lock().await.clear();
+    }
 }
 
 /// Pairs of a namespace and a subject that has a RoleBinding there.
@@ -182,7 +220,10 @@ async fn load_scope(
 }
 
 /// The RBAC kinds that the audit lists.
-trait RbacKind: Resource<DynamicType = ()> + Clone + DeserializeOwned + fmt::Debug {}
+pub(crate) trait RbacKind:
+    Resource<DynamicType = ()> + Clone + PartialEq + DeserializeOwned + fmt::Debug + Send + 'static
+{
+}
 impl RbacKind for ClusterRole {}
 impl RbacKind for ClusterRoleBinding {}
 impl RbacKind for Role {}
@@ -276,18 +317,12 @@ pub(crate) fn from_manifests(objects: &[serde_json::Value]) -> Rbac {
         let of_kind = objects.iter().filter(|object| object["kind"] == kind);
         of_kind.map(|object| serde_json::from_value(object.clone()).unwrap()).collect()
     }
-    let cluster = cluster_scope(all(objects, "ClusterRole"), all(objects, "ClusterRoleBinding"));
-    let namespaces: BTreeSet<_> =
-        objects.iter().filter_map(|object| object["metadata"]["namespace"].as_str()).collect();
-    let mut grants = cluster.grants.clone();
-    for namespace in namespaces {
-        let here: Vec<_> =
-            objects.iter().filter(|object| object["metadata"]["namespace"] == namespace).cloned().collect();
-        grants.extend(
-            namespace_scope(namespace, all(&here, "Role"), all(&here, "RoleBinding"), Some(&cluster)).grants,
-        );
-    }
-    snapshot(grants)
+    Rbac::from_objects(
+        all(objects, "ClusterRole"),
+        all(objects, "ClusterRoleBinding"),
+        all(objects, "Role"),
+        all(objects, "RoleBinding"),
+    )
 }
 
 #[cfg(test)]

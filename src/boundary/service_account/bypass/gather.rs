@@ -3,7 +3,7 @@
 use super::evaluate;
 use crate::boundary::{
     error::BackendError,
-    kubernetes::{bypass::rbac, cluster_exemptions},
+    kubernetes::{bypass::rbac, cluster_exemptions, rbac_watch::RbacCheck},
     proof::Examination,
     service_account::{context::AccountGuard, enrolment::Enrolment},
 };
@@ -23,5 +23,17 @@ pub(in crate::boundary::service_account) async fn audit(
     examination.bypasses.extend(bypasses);
     examination.notes.extend(notes);
     examination.limits.extend(evaluate::limits(&account_rbac, account));
+
+    let boundary = (guard.boundary.namespace.as_str(), guard.boundary.name.as_str());
+    let (enrolment, spec) = (account.clone(), spec.clone());
+    kubernetes.rbac_watch.record(boundary, RbacCheck::Bypasses, &guard_rbac, move |rbac| -> Vec<_> {
+        let (bypasses, _) =
+            evaluate::bypasses(&rbac.within(&context.namespaces()), &context, &enrolment, &spec);
+        bypasses.into_iter().map(|bypass| bypass.text).collect()
+    });
+    let enrolment = account.clone();
+    kubernetes.rbac_watch.record(boundary, RbacCheck::AccountLimits, &account_rbac, move |rbac| -> Vec<_> {
+        evaluate::limits(rbac, &enrolment).into_iter().map(|limit| limit.detail).collect()
+    });
     Ok(())
 }
