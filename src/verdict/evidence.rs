@@ -72,8 +72,8 @@ impl BoundaryFindings {
     }
 }
 
-/// The reasons that a backend may give for a missing proof, instead of `Inconclusive`.
-pub(crate) const BACKEND_REASONS: [&str; 7] = [
+/// The reasons that a backend or a withdrawal may give for a missing proof, instead of `Inconclusive`.
+pub(crate) const BACKEND_REASONS: [&str; 9] = [
     reason::NOT_SUPPORTED,
     reason::NOT_ENROLLED,
     reason::ACCOUNT_SHARED,
@@ -81,6 +81,8 @@ pub(crate) const BACKEND_REASONS: [&str; 7] = [
     reason::TOKEN_NOT_BOUND,
     reason::NOT_ACTIVATED,
     reason::DRAINING,
+    reason::GUARD_NOT_IN_FORCE,
+    reason::OPERATOR_UNINSTALLED,
 ];
 
 impl BoundaryFindings {
