@@ -144,6 +144,33 @@ subjects:
   namespace: fencedlock
 ---
 # Source: fencedlock/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: fencedlock-lifecycle
+  namespace: fencedlock
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+# The heartbeat, named after the namespaces that are served. A server-side apply can be limited to a name even when it creates.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [fencedlock-heartbeat]
+  verbs: [create, patch]
+# The operator withdraws its verdicts when its Deployment or its namespace is deleted.
+- apiGroups: [apps]
+  resources: [deployments]
+  resourceNames: ["fencedlock"]
+  verbs: [list, watch]
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: ["fencedlock"]
+  verbs: [get]
+---
+# Source: fencedlock/templates/rbac.yaml
 # The operator's own election. RBAC cannot limit create to a name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -197,6 +224,26 @@ rules:
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, create, patch, delete]
+---
+# Source: fencedlock/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: fencedlock-lifecycle
+  namespace: fencedlock
+  labels:
+    app.kubernetes.io/name: fencedlock
+    app.kubernetes.io/instance: fencedlock
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: fencedlock-lifecycle
+subjects:
+- kind: ServiceAccount
+  name: fencedlock
+  namespace: fencedlock
 ---
 # Source: fencedlock/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -1,18 +1,21 @@
 //! Reads and patches one FencedLock, and waits for the operator to act on it.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{
-    Api, Client, ResourceExt,
+    Api, Client, Resource, ResourceExt,
     api::{ListParams, Patch, PatchParams},
+    core::NamespaceResourceScope,
     runtime::wait::await_condition,
 };
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::error::{AdminError, Result};
 use crate::{
     api::{
-        BoundaryType, FencedLock, FencedLockStatus, InFlight, ShortDuration, WriteBoundary,
+        BoundaryType, Extended, FencedLock, FencedLockStatus, InFlight, ShortDuration, WriteBoundary,
         conditions::{find, lock::EPOCH_ACTIVE},
     },
     apiserver,
@@ -29,8 +32,16 @@ pub(super) const DRAIN_ALLOWANCE: Duration = Duration::from_secs(75);
 
 /// Gets a FencedLock by name.
 pub(crate) async fn get_lock(client: &Client, namespace: &str, name: &str) -> Result<FencedLock> {
+    get_lock_as(client, namespace, name).await
+}
+
+/// Like [`get_lock`], for any type that represents a FencedLock.
+pub(crate) async fn get_lock_as<K>(client: &Client, namespace: &str, name: &str) -> Result<K>
+where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + fmt::Debug,
+{
     let label = format!("FencedLock {namespace}/{name}");
-    match Api::<FencedLock>::namespaced(client.clone(), namespace).get_opt(name).await {
+    match Api::<K>::namespaced(client.clone(), namespace).get_opt(name).await {
         Ok(Some(lock)) => Ok(lock),
         Ok(None) => Err(AdminError(format!(
             "{label} was not found. List the locks with kubectl get fencedlocks -n {namespace}"
@@ -77,7 +88,18 @@ impl LockHandle {
 
     /// Lists the boundaries that refer to this lock.
     pub(super) async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
-        let all = self.boundaries().list(&ListParams::default()).await.map_err(|error| {
+        Ok(self.list_extended().await?.into_iter().map(|boundary| boundary.object).collect())
+    }
+
+    /// When each boundary's guard last saw a valid claim, for those that have recorded one.
+    pub(crate) async fn last_claims(&self) -> Result<BTreeMap<String, Time>> {
+        let boundaries = self.list_extended().await?.into_iter();
+        Ok(boundaries.filter_map(|b| Some((b.name_any(), b.additions.status.last_claim_at?))).collect())
+    }
+
+    async fn list_extended(&self) -> Result<Vec<Extended<WriteBoundary>>> {
+        let api = Api::<Extended<WriteBoundary>>::namespaced(self.client.clone(), &self.namespace);
+        let all = api.list(&ListParams::default()).await.map_err(|error| {
             let error = apiserver::error_message(&error);
             AdminError(format!("WriteBoundaries in namespace {:?}: {error}", self.namespace))
         })?;

@@ -6,6 +6,8 @@
 //!
 //! Start with [`report`]. Requesting examinations, running workers and rendering tables belong elsewhere.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -17,7 +19,7 @@ use crate::{
         conditions::{boundary as on_boundary, find, lock as on_lock},
     },
     epoch::Epoch,
-    text::{and_more, format_micros, shorten},
+    text::{age, and_more, format_micros, shorten},
     verdict::lock::is_boundary_reason,
 };
 
@@ -44,7 +46,7 @@ pub struct ExaminedBoundary {
     pub answer: ExaminationResult,
 }
 
-/// The output of `fencedlock drill --output json`.
+/// The results of a drill.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -64,6 +66,27 @@ pub struct Report {
     pub workers: Option<Workers>,
     /// The items that this drill could not test.
     pub untested: Vec<Untested>,
+}
+
+/// The output of `fencedlock drill --output json`.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "Report")]
+pub(crate) struct FullReport<'a> {
+    #[serde(flatten)]
+    pub(crate) report: &'a Report,
+    /// When each guard last admitted a write with a valid claim, to within a minute, by boundary name. Absent
+    /// for guards that have recorded none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) last_claims: BTreeMap<String, Time>,
+}
+
+impl FullReport<'_> {
+    /// Describes the last claim that a boundary's guard has recorded.
+    pub(crate) fn last_claim(&self, boundary: &str) -> Option<String> {
+        let at = self.last_claims.get(boundary)?.0;
+        Some(format!("{at}, {} before the drill", age(at, self.report.at.0)))
+    }
 }
 
 /// The lock that the drill tested.

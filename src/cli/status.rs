@@ -9,7 +9,7 @@ use std::{
 
 use k8s_openapi::{
     api::{coordination::v1::Lease, core::v1::Pod, events::v1::Event},
-    apimachinery::pkg::apis::meta::v1::Condition,
+    apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
 use kube::{Api, Client, ResourceExt, api::ListParams, core::ObjectList};
@@ -17,18 +17,19 @@ use kube::{Api, Client, ResourceExt, api::ListParams, core::ObjectList};
 use super::{failure::Failure, support::cluster};
 use crate::{
     api::{
-        Coverage, FencedLock, FencedLockStatus, InFlight, Observed, OwnerGrant, Refuse,
-        ServiceAccountBoundary, ShortDuration, WriteBoundary,
+        BoundaryAdditions, BoundaryVerdict, Coverage, Extended, FencedLock, FencedLockStatus, InFlight,
+        Observed, OwnerGrant, Refuse, ServiceAccountBoundary, ShortDuration, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
     },
     apiserver,
     client::dated_lease::DatedLease,
     epoch::{recorded::GrantState, term::LeaseView},
-    table,
+    scan, table,
     text::{age, plural, printable, shorten},
     verdict::{
+        installation::{Note, guard::AdmissionGuard, heartbeat::status_written_at},
         readiness::{self, Readiness, ReadinessInput},
-        recorded,
+        recorded::{self, Withdrawal},
         service_account::excepted_targets,
     },
 };
@@ -50,8 +51,13 @@ pub(super) struct Args {
 
 /// A lock and the related objects to display.
 struct LockDetails {
-    lock: FencedLock,
+    lock: Extended<FencedLock>,
+    /// Without the verdicts of those whose guards are not in force.
     boundaries: Vec<WriteBoundary>,
+    /// The other fields of each boundary, by name.
+    additions: BTreeMap<String, BoundaryAdditions>,
+    /// The doubts about the operator and the guards.
+    notes: Vec<Note>,
     lease: Result<Option<LeaseView>, String>,
     /// The time at which the held Lease expired, by the API server's clock.
     lease_expired: Option<Timestamp>,
@@ -62,6 +68,12 @@ struct LockDetails {
     list_errors: Vec<String>,
 }
 
+impl LockDetails {
+    fn checked_at(&self, boundary: &str) -> Option<Timestamp> {
+        Some(self.additions.get(boundary)?.status.checked_at.as_ref()?.0)
+    }
+}
+
 pub(super) fn run(args: &Args) -> Result<u8, Failure> {
     let details = super::failure::runtime()?.block_on(gather(args))?;
     write!(io::stdout(), "{}", render(&details, args.since.map(ShortDuration::get), Timestamp::now()))?;
@@ -70,14 +82,22 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 
 async fn gather(args: &Args) -> Result<LockDetails, Failure> {
     let (client, namespace) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
-    let lock = cluster::get_lock(&client, &namespace, &args.lock).await?;
+    let lock: Extended<FencedLock> = cluster::get_lock_as(&client, &namespace, &args.lock).await?;
     // Boundaries and Events are optional: without permission to list them, the rest is still useful.
     let mut list_errors = Vec::new();
-    let boundaries =
-        Api::<WriteBoundary>::namespaced(client.clone(), &namespace).list(&ListParams::default()).await;
-    let mut boundaries = items_or_note("WriteBoundaries", boundaries, &mut list_errors);
+    let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), &namespace);
+    let mut boundaries =
+        items_or_note("WriteBoundaries", api.list(&ListParams::default()).await, &mut list_errors);
+    for error in &mut list_errors {
+        error.push_str(". Their guards were not checked");
+    }
     boundaries
         .retain(|b| b.spec.lock_ref.name == args.lock || lock.spec.write_boundaries.contains(&b.name_any()));
+    let notes = check_installation(&client, &lock, &mut boundaries).await;
+    let (additions, boundaries): (_, Vec<_>) = boundaries
+        .into_iter()
+        .map(|boundary| ((boundary.name_any(), boundary.additions), boundary.object))
+        .unzip();
     let lease = match &lock.spec.coordinator.lease {
         None => Ok(None),
         Some(lease) => {
@@ -99,7 +119,42 @@ async fn gather(args: &Args) -> Result<LockDetails, Failure> {
         &mut list_errors,
     );
     events.sort_by_key(|e| e.event_time.as_ref().map(|t| t.0));
-    Ok(LockDetails { lock, boundaries, lease, lease_expired, events, other_pods, list_errors })
+    Ok(LockDetails {
+        lock,
+        boundaries,
+        additions,
+        notes,
+        lease,
+        lease_expired,
+        events,
+        other_pods,
+        list_errors,
+    })
+}
+
+/// Checks the operator and the admission guards, and withdraws the verdicts of guards that are not in force.
+async fn check_installation(
+    client: &Client,
+    lock: &FencedLock,
+    boundaries: &mut [Extended<WriteBoundary>],
+) -> Vec<Note> {
+    let namespace = lock.namespace().unwrap_or_default();
+    let guard = |boundary: &Extended<WriteBoundary>| {
+        let name = (namespace.as_str(), boundary.metadata.name.as_deref()?);
+        AdmissionGuard::of(name, &boundary.spec, boundary.status.as_ref()?, &lock.spec, lock.status.as_ref())
+    };
+    let installation = scan::installation::read(client, boundaries.iter().filter_map(guard).collect()).await;
+    let mut written_at = status_written_at(lock.managed_fields());
+    for boundary in boundaries {
+        written_at = written_at.max(status_written_at(boundary.managed_fields()));
+        if let Some(guard) = guard(boundary)
+            && let Some(status) = &mut boundary.object.status
+            && installation.correct(&guard, status)
+        {
+            boundary.additions.status.checked_at = Some(Time(Timestamp::now()));
+        }
+    }
+    installation.notes(&BTreeMap::from([(namespace.as_str(), written_at)]))
 }
 
 /// Lists the pods that mode Enforce would refuse, by boundary. Omits a boundary if its pods cannot be listed.
@@ -147,7 +202,8 @@ fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> Str
     let (mut status, expired) = recorded::as_of(&details.lock, &details.boundaries, now);
     let ended_grant = ended_grant(details, &status);
     if let Some(message) = &ended_grant {
-        recorded::withdraw(&mut status, on_lock::EPOCH_ACTIVE, reason::NO_ACTIVE_GRANT, message);
+        Withdrawal::undated(reason::NO_ACTIVE_GRANT, message)
+            .condition(&mut status.conditions, on_lock::EPOCH_ACTIVE);
     }
     let mut line = |label: &str, value: &str| {
         // Writing to a String cannot fail.
@@ -156,8 +212,16 @@ fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> Str
     line("Lock:", &format!("{}/{}", details.lock.namespace().unwrap_or_default(), details.lock.name_any()));
     line("Class:", &format!("{:?}", spec.class));
     line("Purpose:", spec.purpose.as_deref().unwrap_or("(none declared)"));
-    line("Verdict:", &verdict(&status, details.lock.metadata.generation, now));
+    line("Verdict:", &verdict(details, &status, now));
     line("Fenced:", &status.fenced.map_or_else(|| "unknown".into(), |fenced| fenced.to_string()));
+    let (outages, notes): (Vec<_>, Vec<_>) = details.notes.iter().partition(|note| note.is_outage);
+    for outage in outages {
+        line("Warning:", &outage.text);
+    }
+    let mut printed = PrintedMessages::default();
+    for condition in recorded::warnings(&status) {
+        line("Warning:", &format!("{}=False: {}", condition.type_, printed.deduplicate(&condition.message)));
+    }
     if spec.has_database_epochs() {
         line("Grant:", "none: each worker takes the fence of its key in the database");
     } else {
@@ -173,8 +237,9 @@ fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> Str
         }
     }
     text.push_str(&boundaries(details, &status, &expired, now));
-    text.extend(details.boundaries.iter().map(|boundary| boundary_details(boundary, now)));
-    let mut printed = PrintedMessages::default();
+    for boundary in &details.boundaries {
+        text.push_str(&boundary_details(boundary, details.additions.get(&boundary.name_any()), now));
+    }
     if status.owner.as_ref().is_some_and(|owner| owner.grant != OwnerGrant::Active) {
         printed.deduplicate(
             find(&status.conditions, on_lock::EPOCH_ACTIVE)
@@ -183,7 +248,7 @@ fn render(details: &LockDetails, since: Option<Duration>, now: Timestamp) -> Str
     }
     text.push_str(&conditions(&status.conditions, &mut printed, now));
     text.push_str(&events(&details.events, &mut printed, now));
-    for explanation in &details.list_errors {
+    for explanation in notes.iter().map(|note| &note.text).chain(&details.list_errors) {
         let _ = writeln!(text, "\nNote: {}", printable(explanation));
     }
     text
@@ -214,13 +279,22 @@ impl PrintedMessages {
     }
 }
 
-fn verdict(status: &FencedLockStatus, generation: Option<i64>, now: Timestamp) -> String {
+fn verdict(details: &LockDetails, status: &FencedLockStatus, now: Timestamp) -> String {
     let Some(verdict) = status.verdict else { return "none yet: is the operator running?".into() };
     let mut text = format!("{verdict:?} ({})", status.reason.as_deref().unwrap_or_default());
     if let Some(proven) = &status.proven_at {
         let _ = write!(text, ", proven {} ago", age(proven.0, now));
     }
-    if status.observed_generation != generation {
+    if verdict < Verdict::RiskAccepted {
+        let faulty =
+            status.boundaries.iter().filter(|entry| entry.verdict < Some(BoundaryVerdict::RiskAccepted));
+        if let Some(checked) = faulty.filter_map(|entry| details.checked_at(&entry.name)).min() {
+            let _ = write!(text, ", checked {} ago", age(checked, now));
+        }
+    } else if let Some(until) = &details.lock.additions.status.valid_until {
+        let _ = write!(text, ", valid until {}", until.0);
+    }
+    if status.observed_generation != details.lock.metadata.generation {
         text.push_str(", for an earlier generation of the spec");
     }
     text
@@ -343,18 +417,25 @@ fn boundaries(
                 state
                     .and_then(|s| s.proof.as_ref())
                     .map_or_else(|| unproven.into(), |p| format!("{} ago", age(p.proven_at.0, now))),
+                details.checked_at(&b.name).map_or_else(|| "-".into(), |at| format!("{} ago", age(at, now))),
                 if listed.contains(&b.name) { "yes" } else { "no" }.into(),
             ]
         })
         .collect();
-    let table = table::render(&["NAME", "TYPE", "VERDICT", "REASON", "FENCE", "PROVEN", "LISTED"], &rows);
+    let table =
+        table::render(&["NAME", "TYPE", "VERDICT", "REASON", "FENCE", "PROVEN", "CHECKED", "LISTED"], &rows);
     format!("\nWrite boundaries:\n{}\n", indent(&table))
 }
 
-/// The coverage of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
-fn boundary_details(boundary: &WriteBoundary, now: Timestamp) -> String {
+/// The coverage and the last claim of a boundary, the reasons for its harmless targets, and its counts in mode Observe.
+fn boundary_details(
+    boundary: &WriteBoundary,
+    additions: Option<&BoundaryAdditions>,
+    now: Timestamp,
+) -> String {
     let Some(status) = &boundary.status else { return String::new() };
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
+    rows.extend(additions.and_then(|additions| last_claim(additions, now)).map(|text| ("Last claim", text)));
     rows.extend(status.keys.map(|keys| ("Keys", format!("about {}", keys.estimated_count))));
     if let Some(account) = &boundary.spec.service_account {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
@@ -382,6 +463,15 @@ fn boundary_details(boundary: &WriteBoundary, now: Timestamp) -> String {
         let _ = writeln!(text, "  {:<15}{}", format!("{label}:"), printable(&value));
     }
     text
+}
+
+fn last_claim(additions: &BoundaryAdditions, now: Timestamp) -> Option<String> {
+    let expected = additions.spec.expect_claims_every.map(|every| format!(", expected every {every}"));
+    let seen = match &additions.status.last_claim_at {
+        Some(at) => format!("{} ago, as of the last check (fencedlock drill repeats it)", age(at.0, now)),
+        None => expected.as_ref().map(|_| "none recorded".to_owned())?,
+    };
+    Some(seen + &expected.unwrap_or_default())
 }
 
 /// The pods that the guard refuses, its effect on a takeover, and the reason for each exception.
@@ -498,6 +588,8 @@ mod tests {
             &LockDetails {
                 lock,
                 boundaries: vec![],
+                additions: BTreeMap::new(),
+                notes: vec![],
                 lease: Ok(Some(lease.into())),
                 lease_expired: None,
                 events,
@@ -525,6 +617,48 @@ mod tests {
         }
         let row = lines.iter().find(|line| line.contains("Postgres")).unwrap();
         assert!(!row.contains("never"), "an unreadable boundary may have a proof: {row}");
+    }
+
+    #[test]
+    fn times_and_warnings_appear_under_a_good_verdict() {
+        let now: Timestamp = "2026-12-01T12:00:00Z".parse().unwrap();
+        let failed = |type_: &str| {
+            json!({"type": type_, "status": "False", "reason": "R", "message": "the cause",
+                "lastTransitionTime": "2026-12-01T11:00:00Z"})
+        };
+        let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": {},
+            "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}},
+            "status": {"verdict": "Enforced", "reason": "R", "validUntil": "2026-12-01T12:10:00Z",
+                "boundaries": [{"name": "db", "type": "Postgres", "verdict": "Proven"}],
+                "conditions": [failed("Reachable"), failed("LeaseRenewed"), failed("CanTerminateOwner")]}});
+        let boundary = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "db"},
+            "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "expectClaimsEvery": "25h"},
+            "status": {"checkedAt": "2026-12-01T11:59:18Z", "lastClaimAt": "2026-12-01T09:00:00Z"}});
+        let boundary: Extended<WriteBoundary> = serde_json::from_value(boundary).unwrap();
+        let details = LockDetails {
+            lock: serde_json::from_value(lock).unwrap(),
+            boundaries: vec![boundary.object],
+            additions: BTreeMap::from([("db".to_owned(), boundary.additions)]),
+            notes: vec![],
+            lease: Ok(None),
+            lease_expired: None,
+            events: vec![],
+            other_pods: BTreeMap::new(),
+            list_errors: vec![],
+        };
+        let screen = render(&details, None, now);
+        for expected in [
+            "Enforced (R), valid until 2026-12-01T12:10:00Z",
+            "Warning:      Reachable=False: the cause",
+            "Warning:      LeaseRenewed=False: the cause",
+            "Warning:      CanTerminateOwner=False: the cause",
+            "42s ago",
+            "Last claim:    3h ago",
+            "expected every 25h",
+        ] {
+            assert!(screen.contains(expected), "{expected:?} is missing in\n{screen}");
+        }
     }
 
     #[test]
@@ -569,6 +703,8 @@ mod tests {
             &LockDetails {
                 lock,
                 boundaries: vec![],
+                additions: BTreeMap::new(),
+                notes: vec![],
                 lease: Ok(Some(lease.into())),
                 lease_expired: None,
                 events: vec![],

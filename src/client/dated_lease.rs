@@ -6,10 +6,11 @@ use k8s_openapi::{
 };
 use kube::{
     Api,
-    api::GetParams,
+    api::{GetParams, ListParams, ObjectList},
     client::Body,
     core::{Request, Status},
 };
+use serde::de::DeserializeOwned;
 
 use crate::api::{LenientLease, lease_expiry};
 
@@ -23,22 +24,17 @@ pub(crate) struct DatedLease {
 impl DatedLease {
     /// Gets the Lease; `None` if it does not exist. `Api::get` would discard the response headers.
     pub(crate) async fn get(api: &Api<Lease>, name: &str) -> kube::Result<Option<Self>> {
-        let request = Request::new(api.resource_url())
-            .get(name, &GetParams::default())
-            .map_err(kube::Error::BuildRequest)?;
-        let (head, body) = api.clone().into_client().send(request.map(Body::from)).await?.into_parts();
-        let body = body.collect_bytes().await?;
-        if !head.status.is_success() {
-            let not_json = |_| {
-                Status::failure(String::from_utf8_lossy(&body).trim(), "").with_code(head.status.as_u16())
-            };
-            let status = serde_json::from_slice(&body).unwrap_or_else(not_json);
-            return if status.is_not_found() { Ok(None) } else { Err(kube::Error::Api(status.boxed())) };
+        match send::<LenientLease>(api, Query::Name(name)).await {
+            Ok((lease, server_now)) => Ok(Some(Self { lease: lease.into(), server_now })),
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
+            Err(error) => Err(error),
         }
-        let lease = serde_json::from_slice::<LenientLease>(&body).map_err(kube::Error::SerdeError)?.into();
-        let server_now =
-            head.headers.get("date").and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-        Ok(Some(Self { lease, server_now }))
+    }
+
+    /// Lists the Leases that match a label selector.
+    pub(crate) async fn list(api: &Api<Lease>, selector: &str) -> kube::Result<Vec<Self>> {
+        let (list, server_now) = send::<ObjectList<LenientLease>>(api, Query::Labels(selector)).await?;
+        Ok(list.into_iter().map(|lease| Self { lease: lease.into(), server_now }).collect())
     }
 
     /// The time at which the Lease expired by the API server's clock. `None` if it has not, or if that is
@@ -58,4 +54,31 @@ impl DatedLease {
     fn duration_seconds(&self) -> Option<i32> {
         self.lease.spec.as_ref()?.lease_duration_seconds
     }
+}
+
+enum Query<'a> {
+    Name(&'a str),
+    Labels(&'a str),
+}
+
+/// Returns the body and the `Date` of a response.
+async fn send<T: DeserializeOwned>(
+    api: &Api<Lease>,
+    query: Query<'_>,
+) -> kube::Result<(T, Option<Timestamp>)> {
+    let builder = Request::new(api.resource_url());
+    let request = match query {
+        Query::Name(name) => builder.get(name, &GetParams::default()),
+        Query::Labels(selector) => builder.list(&ListParams::default().labels(selector)),
+    };
+    let request = request.map_err(kube::Error::BuildRequest)?;
+    let (head, body) = api.clone().into_client().send(request.map(Body::from)).await?.into_parts();
+    let body = body.collect_bytes().await?;
+    if !head.status.is_success() {
+        let not_json =
+            |_| Status::failure(String::from_utf8_lossy(&body).trim(), "").with_code(head.status.as_u16());
+        return Err(kube::Error::Api(serde_json::from_slice(&body).unwrap_or_else(not_json).boxed()));
+    }
+    let date = head.headers.get("date").and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+    Ok((serde_json::from_slice(&body).map_err(kube::Error::SerdeError)?, date))
 }

@@ -10,6 +10,7 @@ pub mod decide;
 mod endpoints;
 mod error;
 mod facts;
+mod heartbeat;
 pub(crate) mod metrics;
 mod objects;
 pub(crate) mod preflight;

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     crd_drift,
     endpoints::{self, Shards},
+    heartbeat,
     metrics::Metrics,
     reconcile::{self, unclassified},
     settings::{Scope, Settings},
@@ -75,6 +76,8 @@ pub async fn run(
             serving.await.map_err(|error| Stopped(format!("/livez, /readyz and /metrics: {error}")))
         });
     }
+    let heartbeat = heartbeat::run(client.clone(), settings.clone(), is_leader.subscribe());
+    tasks.spawn(stop.clone().run_until_cancelled_owned(heartbeat).map(|_| Ok(())));
     crd_drift::compare(&client).await;
     let deletions = Arc::new(Notify::new());
     let release =

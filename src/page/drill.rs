@@ -1,7 +1,7 @@
 //! Renders a drill report as HTML for incident reviews: the conclusion, unresolved problems, then each
 //! boundary's results.
 
-use std::io;
+use std::{collections::BTreeMap, io};
 
 use maud::{Markup, html};
 
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::{DrillProbe, ProbeOutcome},
-    audit::drill::{Conduct, Rehearsed, Report},
+    audit::drill::{Conduct, FullReport, Rehearsed, Report},
     text::format_micros,
 };
 
@@ -20,6 +20,12 @@ use crate::{
 /// # Errors
 /// When `out` cannot be written to.
 pub fn write(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
+    write_full(out, &FullReport { report, last_claims: BTreeMap::new() })
+}
+
+/// Like [`write()`], and shows the last claims.
+pub(crate) fn write_full(out: &mut impl io::Write, full: &FullReport<'_>) -> io::Result<()> {
+    let report = full.report;
     let lock = &report.lock;
     let (symbol, conclusion) =
         if report.passed { ("✓", "Drill passed") } else { ("✕", "Drill not passed") };
@@ -35,10 +41,11 @@ pub fn write(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
         }
     };
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
-    out.write_all(document::render(&title, PageMode::File, &header, &content(report)).0.as_bytes())
+    out.write_all(document::render(&title, PageMode::File, &header, &content(full)).0.as_bytes())
 }
 
-fn content(report: &Report) -> Markup {
+fn content(full: &FullReport<'_>) -> Markup {
+    let report = full.report;
     html! {
         (problems(report))
         section {
@@ -46,7 +53,9 @@ fn content(report: &Report) -> Markup {
             @if report.boundaries.is_empty() {
                 p { "No write boundary refers to this lock, so nothing can refuse a former owner." }
             }
-            @for boundary in &report.boundaries { (boundary_result(boundary)) }
+            @for boundary in &report.boundaries {
+                (boundary_result(boundary, full.last_claim(&boundary.name).as_deref()))
+            }
         }
         @if let Some(workers) = &report.workers {
             section {
@@ -84,7 +93,7 @@ fn problems(report: &Report) -> Markup {
     }
 }
 
-fn boundary_result(boundary: &Rehearsed) -> Markup {
+fn boundary_result(boundary: &Rehearsed, last_claim: Option<&str>) -> Markup {
     let verdict = boundary.verdict.map_or_else(|| "Missing".to_owned(), |verdict| format!("{verdict:?}"));
     html! {
         div.found {
@@ -104,6 +113,7 @@ fn boundary_result(boundary: &Rehearsed) -> Markup {
                         ". Writes of real workers refused since the guard was installed: " (refused)
                     }
                 }
+                @if let Some(claim) = last_claim { ". Last claim: " (claim) }
             }
             @if let Some(drill) = boundary.drill.as_ref().filter(|drill| !drill.probes.is_empty()) {
                 table {

@@ -2,14 +2,18 @@
 
 use std::collections::HashMap;
 
+use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, text};
-use crate::audit::{
-    assess::{LocatedFinding, ObjectId},
-    inventory::is_undeclared,
-    next_step,
-    rules::Severity,
+use crate::{
+    audit::{
+        assess::{LocatedFinding, ObjectId, coverage::Coverages},
+        inventory::is_undeclared,
+        next_step,
+        rules::Severity,
+    },
+    text::age,
 };
 
 /// Occurrence counts by rule, object and subject. They give each finding an element ID that is stable when
@@ -26,8 +30,22 @@ pub(super) fn copyable_command(command: &str) -> Markup {
     }
 }
 
+/// Renders the age of the check behind a finding, if there is one.
+pub(super) fn check_age(located: &LocatedFinding, coverages: &Coverages, now: Timestamp) -> Markup {
+    html! {
+        @if let Some(at) = coverages.finding_checked_at(located) {
+            p { small { "Checked " (age(at, now)) " ago" } }
+        }
+    }
+}
+
 /// Renders the findings by category, up to `limit` of each. The error list is expanded.
-pub(super) fn render(findings: &[&LocatedFinding], limit: usize) -> Markup {
+pub(super) fn render(
+    findings: &[&LocatedFinding],
+    limit: usize,
+    coverages: &Coverages,
+    now: Timestamp,
+) -> Markup {
     let (undeclared, declared): (Vec<&LocatedFinding>, Vec<_>) =
         findings.iter().copied().partition(|located| is_undeclared(located.finding.rule));
     let (errors, warnings): (Vec<_>, Vec<_>) =
@@ -43,7 +61,9 @@ pub(super) fn render(findings: &[&LocatedFinding], limit: usize) -> Markup {
             @if !findings.is_empty() {
                 details.list id=(id) open[id == "errors"] {
                     summary { h2 { (title) " " span.count { (findings.len()) } } }
-                    @for located in findings.iter().take(limit) { (list_item(located, &mut occurrences)) }
+                    @for located in findings.iter().take(limit) {
+                        (list_item(located, &check_age(located, coverages, now), &mut occurrences))
+                    }
                     @if findings.len() > limit {
                         p { (findings.len() - limit) " more: narrow the filter, or run fencedlock audit." }
                     }
@@ -53,7 +73,7 @@ pub(super) fn render(findings: &[&LocatedFinding], limit: usize) -> Markup {
     }
 }
 
-fn list_item<'a>(located: &'a LocatedFinding, occurrences: &mut Occurrences<'a>) -> Markup {
+fn list_item<'a>(located: &'a LocatedFinding, checked: &Markup, occurrences: &mut Occurrences<'a>) -> Markup {
     let LocatedFinding { finding, object, place: source, .. } = located;
     let ObjectId { kind, namespace, name } = object;
     let count = occurrences.entry((finding.rule.id, object, &finding.about)).or_default();
@@ -64,6 +84,7 @@ fn list_item<'a>(located: &'a LocatedFinding, occurrences: &mut Occurrences<'a>)
             b class=(finding.severity) { (finding.severity) } " " (isolated(object))
             @if !source.file.is_empty() { " " small { (isolated(&source.file)) ":" (source.line) } }
             p dir="auto" { (text(&finding.message)) }
+            (checked)
             (copyable_command(&next_step::command(located, None)))
         }
     }

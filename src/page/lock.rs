@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::{
     document::PageMode,
-    findings::copyable_command,
+    findings::{check_age, copyable_command},
     html::{isolated, text, utc},
     owners::{self, write_count},
     timeline::Timeline,
@@ -81,6 +81,7 @@ pub(super) fn card(
             h3.facts { (summary(lock, context)) }
             (description(lock, context))
             @if let Some(finding) = finding {
+                (check_age(finding, context.coverages, context.now))
                 @match &finding.excused {
                     Some(FindingExemption::Suppressed { reason, until }) => {
                         p { "Suppressed until " (utc(*until)) ": " (isolated(reason)) }
@@ -122,6 +123,9 @@ fn summary(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
             @if verdict != lock.judged.reason { " " small { (text(lock.judged.reason)) } }
             @if let Some(fencing) = context.coverages.fencing(&lock.id) {
                 " " small.b { "Fenced: " (fencing.fenced) }
+            }
+            @for condition in context.coverages.warnings(&lock.id) {
+                " " small.b.bad { (text(&condition.type_)) "=False" }
             }
         }
         " "
@@ -188,8 +192,8 @@ fn verdict_label(verdict: BoundaryVerdict) -> &'static str {
     }
 }
 
-/// Renders `spec.purpose`, with its line breaks collapsed, the verdict's message, and the gap in a partly
-/// fenced lock.
+/// Renders `spec.purpose`, with its line breaks collapsed, the verdict's message, the gap in a partly fenced
+/// lock, and the warnings.
 fn description(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
     let partly = context.coverages.fencing(&lock.id).filter(|fencing| fencing.fenced == Fenced::Partly);
     let purpose: Vec<_> = lock.purpose.iter().flat_map(|purpose| purpose.split_whitespace()).collect();
@@ -198,6 +202,9 @@ fn description(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
         p.said dir="auto" { (text(&lock.judged.message)) }
         @if let Some(fencing) = partly.filter(|fencing| fencing.message != lock.judged.message) {
             p.said dir="auto" { "Partly fenced: " (text(&fencing.message)) }
+        }
+        @for condition in context.coverages.warnings(&lock.id) {
+            p.said dir="auto" { (text(&condition.type_)) "=False: " (text(&condition.message)) }
         }
     }
 }
@@ -218,7 +225,8 @@ fn details(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
         }
         @for boundary in &lock.boundaries {
             @let keys = context.coverages.keys(&lock.id.namespace, &boundary.name);
-            (boundary_details(boundary, keys, context.now))
+            @let checked_at = context.coverages.checked_at(&lock.id.namespace, &boundary.name);
+            (boundary_details(boundary, keys, checked_at, context.now))
             @let coverage = context.coverages.get(&lock.id.namespace, &boundary.name);
             @if let Some(coverage) = coverage.filter(|_| boundary.judged.is_some()) {
                 dl.coverage {
@@ -233,12 +241,18 @@ fn details(lock: &EvaluatedLock, context: &PageContext<'_>) -> Markup {
     }
 }
 
-fn boundary_details(boundary: &EvaluatedBoundary, keys: Option<KeyFences>, now: Timestamp) -> Markup {
+fn boundary_details(
+    boundary: &EvaluatedBoundary,
+    keys: Option<KeyFences>,
+    checked_at: Option<Timestamp>,
+    now: Timestamp,
+) -> Markup {
     html! {
         p {
             "Write boundary " b { (isolated(&boundary.name)) }
             @if let Some((type_, _, reason)) = boundary.judged {
                 " (" (type_) "): " (proof_summary(boundary, now)) " " small { (text(reason)) }
+                @if let Some(at) = checked_at { ", checked " (age(at, now)) " ago" }
             } @else {
                 ": it does not exist, or refers to another lock"
             }

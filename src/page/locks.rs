@@ -89,7 +89,9 @@ fn content(assessment: &Assessment, filter: &Filter, context: &PageContext<'_>) 
     let (verdict_findings, other_findings) = partition_findings(assessment, filter);
     html! {
         @for section in [Section::Unprotected, Section::Unproven, Section::Other] {
-            @if section == Section::Other && offset == 0 { (findings::render(&other_findings, limit)) }
+            @if section == Section::Other && offset == 0 {
+                (findings::render(&other_findings, limit, context.coverages, context.now))
+            }
             @let in_section = |lock: &&&EvaluatedLock| Section::for_lock(lock) == section;
             @let count = locks.iter().filter(in_section).count();
             @let visible = locks.iter().skip(offset).take(limit).filter(in_section).collect::<Vec<_>>();

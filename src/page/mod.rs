@@ -19,6 +19,7 @@ mod timeline;
 pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
 pub use drill::write as write_drill;
+pub(crate) use drill::write_full as write_full_drill;
 pub use filter::Filter;
 pub use locks::write;
 pub(crate) use locks::write_with_coverage;

@@ -425,3 +425,44 @@ fn content_security_policy_matches_the_page() {
     }
     assert!(!content_security_policy(PageMode::Served).contains("unsafe"));
 }
+
+#[test]
+fn warnings_and_check_times_appear_under_a_good_verdict() {
+    use crate::{audit::assess::cluster::StatusTimes, verdict::installation::Installation};
+
+    let failed = |type_: &str| {
+        json!({"type": type_, "status": "False", "reason": "R", "message": HOSTILE_TEXT,
+            "lastTransitionTime": "2026-12-04T11:59:00Z"})
+    };
+    let mut status = owned_status(7, "w", "Enforced", "AllBoundariesProven", &json!([]));
+    status["conditions"] = json!([failed("Reachable"), failed("LeaseRenewed"), failed("CanTerminateOwner")]);
+    let extra = json!({"checkedAt": "2026-12-04T11:59:18Z"});
+    let objects = [
+        lock("a", "CorrectnessCritical", "p", &["db"], &status),
+        database("db", "a", (7, "w"), "2026-12-04T11:59:00Z", &extra),
+    ];
+    let items =
+        objects.iter().filter_map(|object| read::extract(object, &SourceLocation::default(), &"".into()));
+    let times = objects.iter().map(|object| (read::object_id(object, &"".into()), StatusTimes::of(object)));
+    let installation = Installation { leases: Ok(Vec::new()), guards: [].into() };
+    let input =
+        AuditInput::from_cluster(String::new(), items.collect(), &times.collect(), &installation, now());
+    let options = AuditOptions {
+        now: now(),
+        soon: SignedDuration::ZERO,
+        is_cluster: true,
+        baseline: None,
+        severities: [].into(),
+    };
+    let (assessment, coverages) = input.evaluate_with_coverage(&options);
+    let mut out = Vec::new();
+    write_with_coverage(&mut out, &assessment, &coverages, now(), &Filter::default(), PageMode::Served)
+        .unwrap();
+    let page = String::from_utf8(out).unwrap();
+    for expected in
+        ["✓ Enforced", "Reachable=False", "LeaseRenewed=False", "CanTerminateOwner=False", "checked 42s ago"]
+    {
+        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+    }
+    assert!(!page.contains("<script>alert"), "{page}");
+}

@@ -48,6 +48,9 @@ pub(super) struct Report<'a> {
     read: ReadCounts,
     /// The input that was not read, or only in part.
     unread: Vec<UnreadInput<'a>>,
+    /// Reasons to doubt a cluster's statuses: no operator is running, or something could not be checked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<&'a str>,
 }
 
 /// A call in source code that takes a lock.
@@ -181,6 +184,9 @@ struct Finding<'a> {
     message: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     at: Option<At<'a>>,
+    /// When the boundary was checked; absent unless the finding comes from a boundary's status.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    checked_at: Option<Time>,
     /// Present if an annotation suppresses the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
     suppressed: Option<Suppressed<'a>>,
@@ -260,10 +266,11 @@ pub(super) fn render(
             off: result.off,
         },
         locks: result.locks.iter().map(|evaluated| lock(evaluated, coverages)).collect(),
-        findings: result.findings.iter().map(finding).collect(),
+        findings: result.findings.iter().map(|found| finding(found, coverages)).collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
         source_locks: survey.sites.iter().map(source_lock).collect(),
         read: survey.read,
+        notes: result.unread.iter().map(String::as_str).collect(),
         unread: unread
             .iter()
             .map(|Unread { kind, place, reason }| UnreadInput {
@@ -315,7 +322,7 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
     }
 }
 
-fn finding(found: &LocatedFinding) -> Finding<'_> {
+fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages) -> Finding<'a> {
     Finding {
         rule: found.finding.rule.id,
         severity: found.finding.severity,
@@ -323,6 +330,7 @@ fn finding(found: &LocatedFinding) -> Finding<'_> {
         about: &found.finding.about,
         message: &found.finding.message,
         at: location(&found.place),
+        checked_at: coverages.finding_checked_at(found).map(Time),
         suppressed: match &found.excused {
             Some(FindingExemption::Suppressed { reason, until }) => {
                 Some(Suppressed { reason, until: Time(*until) })

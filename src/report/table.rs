@@ -63,6 +63,13 @@ pub(super) fn write(
     }
     for found in unexcused(result).filter(|found| !unread::is_summarized(found)) {
         finding(out, found, *terminal)?;
+        if let Some(at) = coverages.finding_checked_at(found) {
+            writeln!(out, "  checked at {at}")?;
+        }
+    }
+    for note in &result.unread {
+        let head = terminal.paint(style(Severity::Warning), "note:");
+        writeln!(out, "\n{head} {}", printable(note))?;
     }
     let input = unread::summary(result, survey, terminal.list_unread);
     writeln!(out, "\n{input}{}", summary(result, undeclared.len()))

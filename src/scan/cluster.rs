@@ -4,6 +4,8 @@
 //! A missing permission to list FencedLocks, WriteBoundaries or Leases is an error, because locks would go
 //! unaudited. A cluster without the CRDs has no declared locks, but its Leases are still reported.
 
+use std::collections::{BTreeSet, HashMap};
+
 use futures::{StreamExt, stream};
 use http::Request;
 use indicatif::ProgressBar;
@@ -21,18 +23,20 @@ use kube::{
 };
 use serde_json::Value;
 
-use super::error::ScanError;
+use super::{error::ScanError, installation};
 use crate::{
     api::{FencedLock, WriteBoundary},
     apiserver,
     audit::{
         assess::{
-            SourceLocation,
+            ObjectId, SourceLocation,
+            cluster::StatusTimes,
             read::{self, AuditItem},
         },
         inventory::{Declarations, InventoryFact},
     },
     epoch::pod::workload,
+    verdict::installation::{Installation, guard::AdmissionGuard},
 };
 
 /// The page size of list requests.
@@ -52,6 +56,8 @@ pub(crate) struct ClusterReader {
     declared: Declarations,
     /// Notes on kinds that were skipped without failing the audit.
     pub(crate) notes: Vec<String>,
+    /// The status times of the FencedLocks and WriteBoundaries listed so far.
+    pub(crate) times: HashMap<ObjectId, StatusTimes>,
 }
 
 impl ClusterReader {
@@ -74,6 +80,7 @@ impl ClusterReader {
             namespace,
             declared: Declarations::default(),
             notes: Vec::new(),
+            times: HashMap::new(),
         }
     }
 
@@ -127,9 +134,15 @@ impl ClusterReader {
         let mut all = locks?;
         all.extend(boundaries?);
         self.notes.extend(second.notes.into_iter().chain(third.notes));
+        self.times.extend(second.times);
         all.extend(self.complete_inventory(leases?, bar).await?);
         bar.finish_and_clear();
         Ok(all)
+    }
+
+    /// Reads the state of the operators and of these guards.
+    pub(crate) async fn installation(&self, guards: BTreeSet<AdmissionGuard>) -> Installation {
+        installation::read(&self.client, guards).await
     }
 
     /// Lists the objects that can reveal undeclared locks: Leases, ConfigMaps and workloads.
@@ -202,7 +215,9 @@ impl ClusterReader {
                 Err(error) => return Err(ScanError::List(self.list_error::<K>(&error))),
             };
             for object in page.items {
+                let times = (K::group(&()) == crate::api::GROUP).then(|| StatusTimes::of(&object));
                 if let Some(item) = self.extract::<K>(object) {
+                    self.times.extend(item.identity().zip(times).map(|((id, _), times)| (id.clone(), times)));
                     self.record_declaration(&item);
                     all.push(item);
                 }

@@ -9,6 +9,8 @@ pub(crate) mod config;
 mod document;
 mod error;
 pub(crate) mod files;
+#[cfg(feature = "operator")]
+pub(crate) mod installation;
 mod other_files;
 pub(crate) mod render;
 #[cfg(test)]

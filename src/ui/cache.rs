@@ -1,11 +1,11 @@
 //! A live cache of the cluster's objects, from which the UI computes audit results.
 //!
 //! FencedLocks and WriteBoundaries are watched. The objects that reveal undeclared locks are listed
-//! periodically while the page is in use. If a read fails, the cached data is kept and the page shows its
-//! age.
+//! periodically while the page is in use, and the installation is polled. If a read fails, the cached data is
+//! kept and the page shows its age.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashMap},
     pin::pin,
     sync::{
         Arc,
@@ -38,13 +38,14 @@ use crate::{
     apiserver,
     audit::assess::{
         ObjectId,
+        cluster::{StatusTimes, admission_guards},
         coverage::Coverages,
         input::{Assessment, AuditInput, AuditOptions},
         read::AuditItem,
     },
     scan::{ClusterReader, ScanError},
     text::truncate_to_seconds,
-    verdict::acceptance::WARNING_PERIOD,
+    verdict::{acceptance::WARNING_PERIOD, installation::Installation},
 };
 
 /// The minimum interval between cache versions.
@@ -58,6 +59,8 @@ const WATCH_BACKOFF: ExponentialBuilder = ExponentialBuilder::new()
     .without_max_times();
 /// The refresh interval for kinds that are not watched.
 const RELIST_INTERVAL: Duration = Duration::from_mins(5);
+/// The refresh interval for the operators' heartbeats and the admission guards.
+const INSTALLATION_INTERVAL: Duration = Duration::from_secs(10);
 /// The server-side watch timeout in seconds. Restarting the watch detects a dead connection, for example
 /// after a laptop's sleep.
 const WATCH_TIMEOUT_SECONDS: u32 = 20;
@@ -80,11 +83,12 @@ const BOUNDARIES: &str = "WriteBoundaries";
 /// The label for the kinds that are polled instead of watched.
 const UNDECLARED: &str = "Undeclared locks";
 
-type DeclaredObjects = BTreeMap<ObjectId, Arc<AuditItem>>;
+type DeclaredObjects = BTreeMap<ObjectId, DeclaredObject>;
+type DeclaredObject = (Arc<AuditItem>, StatusTimes);
 
-#[derive(Default)]
 struct CacheState {
     declared: DeclaredObjects,
+    installation: Installation,
     undeclared: Arc<Vec<AuditItem>>,
     /// Notes on the kinds that were skipped, with reasons.
     notes: Vec<String>,
@@ -128,10 +132,16 @@ impl ClusterCache {
         let started_at = Timestamp::now();
         let (declared, undeclared): (Vec<_>, Vec<_>) =
             reader.list_all(progress).await?.into_iter().partition(|entry| id(entry).is_some());
+        let installation =
+            reader.installation(admission_guards(declared.iter()).into_values().collect()).await;
         let state = CacheState {
+            installation,
             declared: declared
                 .into_iter()
-                .filter_map(|entry| Some((id(&entry)?.clone(), Arc::new(entry))))
+                .filter_map(|entry| {
+                    let (id, times) = reader.times.remove_entry(id(&entry)?)?;
+                    Some((id, (Arc::new(entry), times)))
+                })
                 .collect(),
             undeclared: Arc::new(undeclared),
             notes: std::mem::take(&mut reader.notes),
@@ -154,6 +164,7 @@ impl ClusterCache {
             self.watch::<FencedLock>(LOCKS),
             self.watch::<WriteBoundary>(BOUNDARIES),
             self.relist_periodically(),
+            self.poll_installation(),
             self.publish_versions()
         );
     }
@@ -161,17 +172,19 @@ impl ClusterCache {
     /// Audits the cached objects at the current time. Can be slow with many locks.
     pub(super) fn evaluate(&self) -> (Assessment, Coverages) {
         let now = Timestamp::now();
-        let (declared, undeclared, warnings, is_stale) = {
+        let (declared, undeclared, installation, warnings, is_stale) = {
             let state = self.state.lock();
             (
-                state.declared.values().cloned().collect::<Vec<_>>(),
+                state.declared.clone(),
                 Arc::clone(&state.undeclared),
+                state.installation.clone(),
                 state.warnings(now),
                 state.is_stale(),
             )
         };
-        let mut input = AuditInput::at_cluster(self.reader.describe());
-        declared.iter().map(AsRef::as_ref).chain(&*undeclared).for_each(|entry| input.add(entry.clone()));
+        let items = declared.values().map(|(entry, _)| &**entry).chain(&*undeclared).cloned().collect();
+        let times: HashMap<_, _> = declared.into_iter().map(|(id, (_, times))| (id, times)).collect();
+        let input = AuditInput::from_cluster(self.reader.describe(), items, &times, &installation, now);
         let options = AuditOptions {
             now,
             soon: WARNING_PERIOD,
@@ -179,16 +192,34 @@ impl ClusterCache {
             baseline: None,
             severities: BTreeMap::new(),
         };
-        let (assessment, coverages) = input.evaluate_with_coverage(&options);
-        (Assessment { unread: warnings, is_old: is_stale, ..assessment }, coverages)
+        let (mut assessment, coverages) = input.evaluate_with_coverage(&options);
+        assessment.unread.extend(warnings);
+        assessment.is_old |= is_stale;
+        (assessment, coverages)
     }
 
     fn declared<K: Resource<DynamicType = ()>>(
         &self,
         object: DynamicObject,
-    ) -> Option<(ObjectId, Arc<AuditItem>)> {
-        let entry = self.reader.extract::<K>(serde_json::to_value(object).ok()?)?;
-        Some((id(&entry)?.clone(), Arc::new(entry)))
+    ) -> Option<(ObjectId, DeclaredObject)> {
+        let object = serde_json::to_value(object).ok()?;
+        let times = StatusTimes::of(&object);
+        let entry = self.reader.extract::<K>(object)?;
+        Some((id(&entry)?.clone(), (Arc::new(entry), times)))
+    }
+
+    /// Polls, because a heartbeat expires without an event.
+    async fn poll_installation(&self) {
+        loop {
+            sleep(INSTALLATION_INTERVAL).await;
+            let guards = admission_guards(self.state.lock().declared.values().map(|(entry, _)| &**entry));
+            let mut installation = self.reader.installation(guards.into_values().collect()).await;
+            let mut state = self.state.lock();
+            installation.keep_faults_of(&state.installation);
+            if std::mem::replace(&mut state.installation, installation) != state.installation {
+                self.changed.notify_one();
+            }
+        }
     }
 
     /// Increments the version after changes, and periodically without them.
@@ -294,7 +325,7 @@ impl ClusterCache {
             {}
             let started_at = Timestamp::now();
             let mut reader = self.reader.fresh();
-            self.state.lock().declared.values().for_each(|entry| reader.record_declaration(entry));
+            self.state.lock().declared.values().for_each(|(entry, _)| reader.record_declaration(entry));
             match reader.list_inventory(&ProgressBar::hidden()).await {
                 Ok(undeclared) => {
                     let mut state = self.state.lock();
@@ -321,7 +352,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// The number of list requests for each kind.
+    /// The number of requests for the whole list of each kind.
     type ListCounts = Arc<Mutex<BTreeMap<String, usize>>>;
 
     /// An empty mock cluster that responds to watches with the given status code.
@@ -339,7 +370,8 @@ pub(super) mod tests {
                 (watch_status, body)
             } else {
                 let kind = request.uri().path().rsplit('/').next().unwrap_or_default().to_owned();
-                *lists.lock().entry(kind).or_default() += 1;
+                let is_whole = !request.uri().to_string().contains("labelSelector");
+                *lists.lock().entry(kind).or_default() += usize::from(is_whole);
                 let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": "1"},
                     "items": []});
                 (200, Body::from(list.to_string()))

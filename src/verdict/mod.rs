@@ -11,6 +11,7 @@ pub mod conditions;
 pub(crate) mod coverage;
 pub mod evidence;
 pub(crate) mod fenced;
+pub(crate) mod installation;
 pub mod lock;
 pub mod owner;
 mod patterns;

@@ -1,9 +1,9 @@
 //! Re-evaluates a recorded status at a later time. While the operator is down, a status keeps a verdict whose
-//! proof has expired.
+//! proof has expired, or whose guard is gone.
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::ResourceExt;
 
 use super::{
@@ -13,7 +13,8 @@ use super::{
 use crate::{
     api::{
         BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, ProofSchedule, Verdict, WriteBoundary,
-        conditions::{Truth, lock as on_lock, reason},
+        WriteBoundaryStatus,
+        conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
     },
     text::age,
 };
@@ -48,23 +49,19 @@ pub(crate) fn as_of(
             cause.get_or_insert((verdict, reason, message));
         }
     }
-    if let Some((verdict, reason, message)) = cause.filter(|_| status.verdict >= Some(Verdict::RiskAccepted))
-    {
-        status.verdict = Some(if verdict == BoundaryVerdict::CannotEnforce {
-            Verdict::Unenforced
-        } else {
-            Verdict::Unproven
-        });
-        status.reason = Some(reason.to_owned());
-        for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
-            withdraw(&mut status, type_, reason, &message);
-        }
+    if let Some((verdict, reason, message)) = cause {
+        let verdict =
+            if verdict == BoundaryVerdict::CannotEnforce { Verdict::Unenforced } else { Verdict::Unproven };
+        Withdrawal::undated(reason, &message).verdict(&mut status, verdict);
     }
-    if status.fenced > Some(Fenced::No) && !has_current_proofs(&status, boundaries, now) {
-        status.fenced = Some(Fenced::No);
+    if let Some((_, reason, message)) =
+        boundaries.iter().find_map(|boundary| withdrawn(boundary.status.as_ref()?))
+    {
+        Withdrawal::undated(reason, &message).fenced(&mut status);
+    } else if !has_current_proofs(&status, boundaries, now) {
         let message =
             "a proof behind the recorded status has expired or cannot be read; check that the operator runs";
-        withdraw(&mut status, on_lock::FENCED, reason::PROOF_EXPIRED, message);
+        Withdrawal::undated(reason::PROOF_EXPIRED, message).fenced(&mut status);
     }
     (status, expired)
 }
@@ -86,20 +83,95 @@ fn has_current_proofs(status: &FencedLockStatus, boundaries: &[WriteBoundary], n
     })
 }
 
-/// Sets a recorded condition to `False`. The time of the transition is unknown.
-pub(crate) fn withdraw(status: &mut FencedLockStatus, type_: &str, reason: &str, message: &str) {
-    if let Some(condition) = status.conditions.iter_mut().find(|condition| condition.type_ == type_) {
-        Truth::False.as_str().clone_into(&mut condition.status);
-        reason.clone_into(&mut condition.reason);
-        message.clone_into(&mut condition.message);
-        condition.last_transition_time.0 = Timestamp::UNIX_EPOCH;
+/// The reason why a recorded status no longer holds. A withdrawal changes no epoch, grant or fence.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Withdrawal<'a> {
+    pub(crate) reason: &'static str,
+    pub(crate) message: &'a str,
+    /// The time of the conditions' transition.
+    pub(crate) since: Timestamp,
+}
+
+impl<'a> Withdrawal<'a> {
+    /// A withdrawal whose cause began at an unknown time.
+    pub(crate) const fn undated(reason: &'static str, message: &'a str) -> Self {
+        Self { reason, message, since: Timestamp::UNIX_EPOCH }
     }
+
+    /// Withdraws every claim that a lock is protected.
+    pub(crate) fn lock(self, status: &mut FencedLockStatus) {
+        self.verdict(status, Verdict::Unproven);
+        self.fenced(status);
+        status.proven_at = None;
+        for entry in &mut status.boundaries {
+            entry.verdict = entry.verdict.min(Some(BoundaryVerdict::Unproven));
+            entry.contract = None;
+        }
+        if let Some((_, all)) = status.boundary_summary.as_ref().and_then(|summary| summary.split_once('/')) {
+            status.boundary_summary = Some(format!("0/{all}"));
+        }
+    }
+
+    /// Makes a boundary `Unproven`.
+    pub(crate) fn boundary(self, status: &mut WriteBoundaryStatus) {
+        status.verdict = Some(BoundaryVerdict::Unproven);
+        status.reason = Some(self.reason.to_owned());
+        status.contract = None;
+        self.condition(&mut status.conditions, on_boundary::PROVEN);
+    }
+
+    /// Sets a recorded condition to `False`.
+    pub(crate) fn condition(self, conditions: &mut [Condition], type_: &str) {
+        if let Some(condition) = conditions.iter_mut().find(|condition| condition.type_ == type_) {
+            Truth::False.as_str().clone_into(&mut condition.status);
+            self.reason.clone_into(&mut condition.reason);
+            self.message.clone_into(&mut condition.message);
+            condition.last_transition_time.0 = self.since;
+        }
+    }
+
+    /// Replaces a lock's verdict if it is a good one.
+    fn verdict(self, status: &mut FencedLockStatus, verdict: Verdict) {
+        if status.verdict >= Some(Verdict::RiskAccepted) {
+            status.verdict = Some(verdict);
+            status.reason = Some(self.reason.to_owned());
+            for type_ in [on_lock::COMPLIANT, on_lock::BOUNDARY_ENFORCED] {
+                self.condition(&mut status.conditions, type_);
+            }
+        }
+    }
+
+    fn fenced(self, status: &mut FencedLockStatus) {
+        if status.fenced > Some(Fenced::No) {
+            status.fenced = Some(Fenced::No);
+            self.condition(&mut status.conditions, on_lock::FENCED);
+        }
+    }
+}
+
+/// The false conditions that need attention although they do not affect the verdict.
+pub(crate) fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
+    [on_lock::REACHABLE, on_lock::LEASE_RENEWED, on_lock::CAN_TERMINATE_OWNER]
+        .into_iter()
+        .filter_map(|type_| find(&status.conditions, type_))
+        .filter(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
 type Expiry = (BoundaryVerdict, &'static str, String);
 
+/// The verdict of a boundary after a [`Withdrawal`], which its lock's status may not show.
+fn withdrawn(status: &WriteBoundaryStatus) -> Option<Expiry> {
+    let reasons = [reason::GUARD_NOT_IN_FORCE, reason::OPERATOR_UNINSTALLED];
+    let reason = reasons.into_iter().find(|reason| status.reason.as_deref() == Some(reason))?;
+    let message = find(&status.conditions, on_boundary::PROVEN).map(|condition| condition.message.clone());
+    Some((BoundaryVerdict::Unproven, reason, message.unwrap_or_default()))
+}
+
 fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
     let status = boundary.status.as_ref()?;
+    if let Some(withdrawn) = withdrawn(status) {
+        return Some(withdrawn);
+    }
     let evidence = &Evidence::Seen(Box::new(from_status(status).0));
     // The fence is left out of the comparison: during a takeover, the boundary's status lags behind the
     // lock's.

@@ -80,6 +80,28 @@ seccompProfile:
   verbs: [create]
 {{- end }}
 
+{{/* What status, ui and audit --cluster read besides locks. These rules count only in a ClusterRoleBinding. */}}
+{{- define "fencedlock.readerRules" -}}
+# Whether an operator is running. RBAC cannot limit a list to the label of its heartbeat.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [list]
+# Whether the guards are in force.
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
+  resourceNames: [fencedlock-guard, fencedlock-create, fencedlock-named, fencedlock-writers-enforce.{{ .Release.Namespace }}]
+  verbs: [list]
+{{- with .Values.guard.writers }}
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [roles, rolebindings]
+  resourceNames:
+  {{- range . }}
+  - fencedlock-writer.{{ replace "/" "." .serviceAccount }}
+  {{- end }}
+  verbs: [list]
+{{- end }}
+{{- end }}
+
 {{/* Which namespaces a cluster-wide policy is about: those that are served. */}}
 {{- define "fencedlock.servedNamespaces" -}}
 {{- with .Values.namespaces -}}

@@ -14,6 +14,7 @@ rules:
 - apiGroups: [fencedlock.dev]
   resources: [fencedlocks, writeboundaries, fencedlocks/status, writeboundaries/status]
   verbs: [get, list, watch]
+{{ include "fencedlock.readerRules" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

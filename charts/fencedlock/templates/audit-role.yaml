@@ -13,9 +13,7 @@ rules:
 - apiGroups: [fencedlock.dev]
   resources: [fencedlocks, writeboundaries]
   verbs: [list, watch]
-- apiGroups: [coordination.k8s.io]
-  resources: [leases]
-  verbs: [list]
+{{ include "fencedlock.readerRules" . }}
 - apiGroups: [apps]
   resources: [deployments, statefulsets, daemonsets]
   verbs: [list]

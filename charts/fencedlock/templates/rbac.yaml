@@ -59,6 +59,45 @@ subjects:
   name: {{ include "fencedlock.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}
 {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ include "fencedlock.name" . }}-lifecycle
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+rules:
+# The heartbeat, named after the namespaces that are served. A server-side apply can be limited to a name even when it creates.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [fencedlock-heartbeat{{ with .Values.namespaces }}-{{ uniq . | sortAlpha | join "," | sha256sum | trunc 10 }}{{ end }}]
+  verbs: [create, patch]
+# The operator withdraws its verdicts when its Deployment or its namespace is deleted.
+- apiGroups: [apps]
+  resources: [deployments]
+  resourceNames: [{{ include "fencedlock.name" . | quote }}]
+  verbs: [list, watch]
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: [{{ .Release.Namespace | quote }}]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ include "fencedlock.name" . }}-lifecycle
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ include "fencedlock.name" . }}-lifecycle
+subjects:
+- kind: ServiceAccount
+  name: {{ include "fencedlock.serviceAccountName" . }}
+  namespace: {{ .Release.Namespace }}
 {{- if .Values.leaderElection.enabled }}
 ---
 # The operator's own election. RBAC cannot limit create to a name.

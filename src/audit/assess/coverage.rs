@@ -1,7 +1,9 @@
 //! The coverage of each boundary: from its status in a cluster, and from the RBAC objects in manifests. In a
-//! cluster, also each boundary's keys and whether each lock is fenced.
+//! cluster, also each boundary's keys and time of check, and each lock's warnings and whether it is fenced.
 
 use std::{cell::LazyCell, collections::HashMap, sync::Arc};
+
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::{
     accounts::{ByName, FencedAccounts, qualified},
@@ -9,11 +11,15 @@ use super::{
 };
 use crate::{
     api::{Coverage, KeyFences},
-    audit::{inventory::Inventory, object::ObjectId},
+    audit::{
+        inventory::Inventory,
+        object::{LocatedFinding, ObjectId},
+        rules::catalogue as rule,
+    },
     verdict::{
         coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
         fenced::Fencing,
-        service_account,
+        recorded, service_account,
     },
 };
 
@@ -22,7 +28,9 @@ use crate::{
 pub(crate) struct Coverages {
     boundaries: ByName<Coverage>,
     keys: ByName<KeyFences>,
+    checked_at: ByName<Timestamp>,
     pub(super) locks: ByName<Fencing>,
+    warnings: ByName<Vec<Condition>>,
 }
 
 impl Coverages {
@@ -40,14 +48,51 @@ impl Coverages {
         self.locks.get(&(lock.namespace.clone(), lock.name.clone()))
     }
 
+    /// When a boundary was last checked.
+    pub(crate) fn checked_at(&self, namespace: &Arc<str>, boundary: &str) -> Option<Timestamp> {
+        self.checked_at.get(&(namespace.clone(), boundary.into())).copied()
+    }
+
+    /// The time of the check behind a finding. `None` if the finding does not come from a boundary's status.
+    pub(crate) fn finding_checked_at(&self, found: &LocatedFinding) -> Option<Timestamp> {
+        let from_checks = [
+            &rule::BOUNDARY_VIOLATED,
+            &rule::BOUNDARY_NOT_PROVEN,
+            &rule::BOUNDARY_INVALID,
+            &rule::PROOF_EXPIRED,
+            &rule::RECEIVER_CANNOT_ENFORCE,
+            &rule::SERVICE_ACCOUNT_NOT_ENROLLED,
+            &rule::SERVICE_ACCOUNT_SHARED,
+        ];
+        from_checks
+            .contains(&found.finding.rule)
+            .then(|| self.checked_at(&found.object.namespace, &found.finding.about))?
+    }
+
+    /// The false conditions of a lock that do not affect its verdict.
+    pub(crate) fn warnings(&self, lock: &ObjectId) -> &[Condition] {
+        self.warnings.get(&(lock.namespace.clone(), lock.name.clone())).map_or(&[], Vec::as_slice)
+    }
+
     pub(super) fn extend(&mut self, other: Self) {
         self.boundaries.extend(other.boundaries);
         self.keys.extend(other.keys);
+        self.checked_at.extend(other.checked_at);
         self.locks.extend(other.locks);
+        self.warnings.extend(other.warnings);
     }
 
     /// The results that the operator recorded.
-    pub(super) fn recorded(boundaries: &ByName<Box<Declared<BoundaryObject>>>) -> Self {
+    pub(super) fn recorded(
+        locks: &ByName<Box<Declared<LockObject>>>,
+        boundaries: &ByName<Box<Declared<BoundaryObject>>>,
+        checked_at: ByName<Timestamp>,
+    ) -> Self {
+        let warnings = locks.iter().filter_map(|(name, lock)| {
+            let conditions: Vec<_> =
+                recorded::warnings(lock.object.as_ref()?.status.as_ref()?).cloned().collect();
+            (!conditions.is_empty()).then(|| (name.clone(), conditions))
+        });
         let statuses = boundaries
             .iter()
             .filter_map(|(name, boundary)| Some((name, boundary.object.as_ref()?.status.as_ref()?)));
@@ -57,7 +102,9 @@ impl Coverages {
                 .filter_map(|(name, status)| Some((name.clone(), status.coverage.clone()?)))
                 .collect(),
             keys: statuses.filter_map(|(name, status)| Some((name.clone(), status.keys?))).collect(),
+            checked_at,
             locks: ByName::new(),
+            warnings: warnings.collect(),
         }
     }
 

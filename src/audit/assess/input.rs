@@ -5,10 +5,13 @@
 //!
 //! Start with [`AuditInput`].
 
-use std::collections::{BTreeMap, HashSet, btree_map::Entry};
+use std::collections::{BTreeMap, HashMap, HashSet, btree_map::Entry};
+
+use k8s_openapi::jiff::Timestamp;
 
 use super::{
     accounts::FencedAccounts,
+    cluster::{ClusterFacts, StatusTimes},
     coverage::Coverages,
     lookup::{DeclarationIndex, NamespacedName},
     read::{AuditItem, BoundaryObject, Declared, LockObject, SpecAndStatus},
@@ -23,6 +26,7 @@ use crate::{
         object::{LocatedFinding, ObjectId, SourceLocation},
         rules::{Finding, Severity, catalogue as rule},
     },
+    verdict::installation::Installation,
 };
 
 pub use super::{
@@ -38,6 +42,7 @@ pub struct AuditInput {
     boundaries: BTreeMap<NamespacedName, Box<Declared<BoundaryObject>>>,
     inventory: Inventory,
     findings: Vec<LocatedFinding>,
+    cluster: ClusterFacts,
 }
 
 impl AuditInput {
@@ -45,6 +50,22 @@ impl AuditInput {
     /// the part that is audited.
     pub fn at_cluster(scope: String) -> Self {
         Self { scope: Some(scope), ..Self::default() }
+    }
+
+    /// Creates the input for a cluster's objects, whose installation was read at `now`.
+    pub(crate) fn from_cluster(
+        scope: String,
+        mut items: Vec<AuditItem>,
+        times: &HashMap<ObjectId, StatusTimes>,
+        installation: &Installation,
+        now: Timestamp,
+    ) -> Self {
+        let cluster = ClusterFacts::reconcile(&mut items, times, installation, now);
+        let mut input = Self { cluster, ..Self::at_cluster(scope) };
+        for item in items {
+            input.add(item);
+        }
+        input
     }
 
     /// Adds a parsed object. If two locks have the same name, a correctness-critical one takes precedence.
@@ -83,14 +104,20 @@ impl AuditInput {
 
     /// Evaluates the objects, without the steps of [`finish`].
     pub(super) fn evaluate_objects(self, options: &AuditOptions) -> (Assessment, Coverages) {
-        let Self { scope, locks, boundaries, inventory, findings } = self;
+        let Self { scope, locks, boundaries, inventory, findings, cluster } = self;
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
         let mut coverages = if options.is_cluster {
-            Coverages::recorded(&boundaries)
+            Coverages::recorded(&locks, &boundaries, cluster.checked_at)
         } else {
             Coverages::evaluate(&locks, &boundaries, &accounts, &inventory)
         };
-        let mut result = Assessment { scope, findings, ..Assessment::default() };
+        let mut result = Assessment {
+            scope,
+            findings,
+            is_old: cluster.notes.iter().any(|note| note.is_outage),
+            unread: cluster.notes.into_iter().map(|note| note.text).collect(),
+            ..Assessment::default()
+        };
         let index = DeclarationIndex::new(&locks, &boundaries, &coverages, &accounts, options);
         let mut fencings = BTreeMap::new();
         for (name, lock) in &locks {

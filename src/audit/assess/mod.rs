@@ -3,9 +3,10 @@
 //!
 //! [`read`] extracts the relevant data from one object, and [`input`] evaluates all objects together. Start
 //! with [`input::AuditInput`]. `project` evaluates the environments of a repository, and `survey` describes
-//! what was read.
+//! what was read. `cluster` adds what a cluster's statuses cannot say about themselves.
 
 mod accounts;
+pub(crate) mod cluster;
 pub(crate) mod coverage;
 pub mod details;
 pub mod input;

@@ -270,6 +270,21 @@ mod tests {
     use super::*;
     use serde_json::json;
 
+    #[test]
+    fn fields_that_the_plain_types_lack_are_valid() {
+        let boundary = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "db"},
+            "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "expectClaimsEvery": "25h", "postgres": {
+                "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "writerRoles": ["worker"],
+                "sharedWith": ["web"],
+                "sharedTables": [{"schema": "public", "name": "t"}]}}});
+        let Some(AuditItem::Boundary(declared)) = extract(&boundary, &SourceLocation::default(), &"n".into())
+        else {
+            panic!("expected a boundary");
+        };
+        assert_eq!(declared.findings, []);
+    }
+
     /// Typos that the API server rejects are easy to miss, so such an object must not be skipped as
     /// unrelated.
     #[test]

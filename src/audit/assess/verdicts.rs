@@ -301,9 +301,14 @@ fn compare_with_status(lock: &LockObject, evaluation: &mut verdict::lock::LockEv
     if (recorded, recorded_reason) == (evaluation.verdict, evaluation.reason) {
         return None;
     }
+    let cause = if evaluation.reason == reason::GUARD_NOT_IN_FORCE {
+        "the operator has not noticed that the guard is gone"
+    } else {
+        "a proof may have expired since, or the operator and the CLI have different versions"
+    };
     let message = format!(
         "the operator recorded {recorded:?} ({recorded_reason}), but the audit computes {:?} ({}) from the \
-         same objects: a proof may have expired since, or the operator and the CLI have different versions",
+         same objects: {cause}",
         evaluation.verdict, evaluation.reason
     );
     if let Some(reason) = reason::known(recorded_reason)

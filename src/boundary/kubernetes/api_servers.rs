@@ -297,8 +297,8 @@ fn invalid_address(host: &str, error: &dyn std::fmt::Display) -> BackendError {
 
 /// The operator's identity, as authenticated by the API server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::boundary) struct OperatorIdentity {
-    pub(in crate::boundary) user: String,
+pub(crate) struct OperatorIdentity {
+    pub(crate) user: String,
     /// The name of its pod, when its token is bound to one.
     pub(in crate::boundary) pod_name: Option<String>,
     /// The pod's uid.
@@ -306,7 +306,7 @@ pub(in crate::boundary) struct OperatorIdentity {
 }
 
 impl OperatorIdentity {
-    pub(in crate::boundary) async fn read(client: &Client) -> Result<Self, BackendError> {
+    pub(crate) async fn read(client: &Client) -> Result<Self, BackendError> {
         let api: Api<SelfSubjectReview> = Api::all(client.clone());
         let review = api.create(&PostParams::default(), &SelfSubjectReview::default()).await;
         let info = review

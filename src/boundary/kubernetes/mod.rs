@@ -24,5 +24,6 @@ mod targets;
 mod watch;
 
 pub use api_servers::ApiServers;
+pub(crate) use api_servers::OperatorIdentity;
 pub use backend::Kubernetes;
 pub(super) use backend::{KubernetesState, examine_error};

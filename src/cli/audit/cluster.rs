@@ -6,9 +6,10 @@ use std::{
 };
 
 use indicatif::{ProgressBar, ProgressStyle};
+use k8s_openapi::jiff::Timestamp;
 
 use crate::{
-    audit::assess::input::AuditInput,
+    audit::assess::{cluster::admission_guards, input::AuditInput},
     cli::{
         failure::{Failure, runtime},
         support::cluster,
@@ -23,10 +24,10 @@ pub(super) fn gather(
 ) -> Result<AuditInput, Failure> {
     runtime()?.block_on(async {
         let mut reader = connect(context, namespace, all_namespaces, None).await?;
-        let mut input = AuditInput::at_cluster(reader.describe());
-        reader.list_all(&spinner()).await?.into_iter().for_each(|item| input.add(item));
+        let items = reader.list_all(&spinner()).await?;
+        let installation = reader.installation(admission_guards(items.iter()).into_values().collect()).await;
         print_notes(&reader.notes)?;
-        Ok(input)
+        Ok(AuditInput::from_cluster(reader.describe(), items, &reader.times, &installation, Timestamp::now()))
     })
 }
 

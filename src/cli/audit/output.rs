@@ -6,6 +6,7 @@ use crate::{
     audit::assess::{coverage::Coverages, lookup::AuditOptions, survey::Survey, verdicts::Assessment},
     cli::{failure::Failure, support::output},
     report::{Format, TerminalStyle},
+    text::printable,
 };
 
 /// An output format and its destination.
@@ -37,7 +38,12 @@ pub(super) fn write_all(
     list_unread: bool,
 ) -> Result<(), Failure> {
     let default = [Output { format: Format::Table, file: None }];
-    for output in if outputs.is_empty() { &default } else { outputs } {
+    let outputs = if outputs.is_empty() { &default } else { outputs };
+    // A table on standard output has these notes already.
+    if !outputs.iter().any(|output| output.format == Format::Table && output.file.is_none()) {
+        result.unread.iter().try_for_each(|note| writeln!(io::stderr(), "note: {}", printable(note)))?;
+    }
+    for output in outputs {
         let mut out = output.open()?;
         let written = output.format.write(
             &mut out,

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     admin::{examinations::examine_drained, real_drill::RealDrill},
-    audit::drill,
+    audit::drill::{self, FullReport},
     cli::failure::{EXIT_PROBLEM_FOUND, Failure},
     page,
 };
@@ -40,15 +40,16 @@ async fn run_drill(args: &Args) -> Result<u8, Failure> {
         let workers = Box::pin(real.run(&mut examined, &report)).await?;
         report = drill::report(&lock, &examined, Some(workers), Time(at));
     }
+    let full = FullReport { report: &report, last_claims: handle.last_claims().await.unwrap_or_default() };
     let mut out = args.output.open()?;
     let written = match args.output.format {
-        Format::Text => write!(out, "{}", text::render(&report)),
+        Format::Text => write!(out, "{}", text::render(&full)),
         Format::Json => writeln!(
             out,
             "{}",
-            serde_json::to_string_pretty(&report).map_err(|error| Failure::Other(error.to_string()))?
+            serde_json::to_string_pretty(&full).map_err(|error| Failure::Other(error.to_string()))?
         ),
-        Format::Html => page::write_drill(&mut out, &report),
+        Format::Html => page::write_full_drill(&mut out, &full),
     };
     args.output.finish(written.and_then(|()| out.flush()))?;
     Ok(if report.passed { 0 } else { EXIT_PROBLEM_FOUND })
@@ -111,12 +112,20 @@ mod tests {
         drill::report(&serde_json::from_value(lock).unwrap(), &[found, missing], Some(workers), at)
     }
 
+    fn with_claim(report: &Report) -> FullReport<'_> {
+        FullReport {
+            report,
+            last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
+        }
+    }
+
     /// Run with `GENERATE=1` to regenerate the schema.
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {
         let generator = schemars::generate::SchemaSettings::default().for_serialize().into_generator();
-        let schema = published_schema("drill.schema.json", &generator.into_root_schema_for::<Report>());
-        let mut report: Value = serde_json::to_value(report()).unwrap();
+        let schema =
+            published_schema("drill.schema.json", &generator.into_root_schema_for::<FullReport<'_>>());
+        let mut report: Value = serde_json::to_value(with_claim(&report())).unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["boundaries"][0]["conduct"] = "Perfect".into();
         assert_eq!(validation_errors(&schema, &report).len(), 1);
@@ -124,11 +133,12 @@ mod tests {
 
     #[test]
     fn text_report_has_every_section_and_no_terminal_escapes() {
-        let text = text::render(&report());
+        let text = text::render(&with_claim(&report()));
         for expected in [
             "Owner:    \"x\"",
             "FAILED",
             "Missing",
+            "Last claim at \"b\": 2026-12-03T21:00:00Z, 3h before the drill",
             "1.5 ms",
             "FAILED: \"b\": RaceRefused: it was accepted",
             "Problem at \"b\": BypassFound",

@@ -4,13 +4,14 @@ use std::fmt::Write as _;
 
 use crate::{
     api::{DrillProbe, ProbeOutcome},
-    audit::drill::{Conduct, Rehearsed, Report, Workers},
+    audit::drill::{Conduct, FullReport, Rehearsed, Report, Workers},
     table,
     text::{format_micros, printable, shorten},
 };
 
 /// Renders the complete report.
-pub(super) fn render(report: &Report) -> String {
+pub(super) fn render(full: &FullReport<'_>) -> String {
+    let report = full.report;
     let lock = &report.lock;
     let mut text = format!(
         "Drill of FencedLock {}/{}, {}\n\n",
@@ -37,6 +38,9 @@ pub(super) fn render(report: &Report) -> String {
     text.push_str(&boundary_table(&report.boundaries));
     for boundary in &report.boundaries {
         text.push_str(&boundary_details(boundary));
+        if let Some(claim) = full.last_claim(&boundary.name) {
+            let _ = writeln!(text, "\nLast claim at {:?}: {claim}", boundary.name);
+        }
     }
     if let Some(workers) = &report.workers {
         text.push_str(&workers_section(workers));

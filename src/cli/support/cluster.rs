@@ -12,7 +12,7 @@ use crate::{
     cli::failure::Failure,
 };
 
-pub(crate) use crate::admin::get_lock;
+pub(crate) use crate::admin::{get_lock, get_lock_as};
 
 /// Options that select the cluster and namespace of a lock.
 #[derive(Debug, clap::Args)]

@@ -1,0 +1,84 @@
+//! Reads the operators' heartbeats and the objects of admission guards.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::{StreamExt, stream};
+use k8s_openapi::api::{
+    admissionregistration::v1::{ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding},
+    coordination::v1::Lease,
+    rbac::v1::{Role, RoleBinding},
+};
+use kube::{
+    Api, Client,
+    api::{ApiResource, DynamicObject, ListParams},
+};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::{
+    api::OPERATOR_ELECTION_LABEL,
+    apiserver,
+    client::dated_lease::DatedLease,
+    verdict::installation::{
+        Installation,
+        guard::{AdmissionGuard, GuardObjects, Kind},
+        heartbeat::OperatorLease,
+    },
+};
+
+const MAX_CONCURRENT_REQUESTS: usize = 8;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Reads the state of the operators and of these guards. A failed read becomes part of the result.
+pub(crate) async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installation {
+    let (leases, objects) = futures::join!(operator_leases(client), guard_objects(client, &guards));
+    let guards = guards.into_iter().map(|guard| (guard.clone(), guard.state(&objects))).collect();
+    Installation { leases, guards }
+}
+
+async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> {
+    let api = Api::<Lease>::all(client.clone());
+    let leases = listed("leases", DatedLease::list(&api, OPERATOR_ELECTION_LABEL)).await?;
+    Ok(leases.iter().map(|dated| OperatorLease::new(&dated.lease, dated.expired_at())).collect())
+}
+
+async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> GuardObjects {
+    let mut objects = GuardObjects::new();
+    loop {
+        let unread: BTreeSet<_> = guards.iter().flat_map(|guard| guard.unread(&objects)).collect();
+        if unread.is_empty() {
+            return objects;
+        }
+        let reads = stream::iter(unread).map(|(kind, name)| async move {
+            let found = named(client, kind, &name).await;
+            ((kind, name), found)
+        });
+        objects.extend(reads.buffer_unordered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await);
+    }
+}
+
+/// Lists the objects of one name in all namespaces. RBAC can permit that for single names.
+async fn named(client: &Client, kind: Kind, name: &str) -> Result<Vec<Value>, String> {
+    let resource = match kind {
+        Kind::ValidatingAdmissionPolicy => ApiResource::erase::<ValidatingAdmissionPolicy>(&()),
+        Kind::ValidatingAdmissionPolicyBinding => ApiResource::erase::<ValidatingAdmissionPolicyBinding>(&()),
+        Kind::Role => ApiResource::erase::<Role>(&()),
+        Kind::RoleBinding => ApiResource::erase::<RoleBinding>(&()),
+    };
+    let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
+    let params = ListParams::default().fields(&format!("metadata.name={name}"));
+    Ok(listed(&resource.plural, api.list(&params)).await?.iter().map(|object| json!(object)).collect())
+}
+
+/// Waits for a cluster-wide list, and describes its failure.
+async fn listed<T>(plural: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
+    match timeout(REQUEST_TIMEOUT, request).await {
+        Ok(Ok(list)) => Ok(list),
+        Ok(Err(kube::Error::Api(status))) if status.code == 403 => Err(format!(
+            "you lack the permission to list {plural} cluster-wide. Ask for a ClusterRoleBinding to the \
+             chart's ClusterRole fencedlock-view or fencedlock-audit"
+        )),
+        Ok(Err(error)) => Err(format!("{plural} cannot be listed: {}", apiserver::error_message(&error))),
+        Err(_) => Err(format!("the request for {plural} timed out")),
+    }
+}
