@@ -15,7 +15,10 @@ use crate::{
     apiserver::{connect::Cluster, transport::Timeouts},
     boundary::{BuiltInBackends, kubernetes::ApiServers},
     client::acquire::Timing,
-    operator::{self, Election, Scope, Settings},
+    operator::{
+        self, Election, Scope, Settings,
+        uninstall::{OwnDeployment, run_until_uninstalled},
+    },
     random::unique_identity,
 };
 
@@ -48,6 +51,9 @@ pub(super) struct Args {
         default_value = "fencedlock-operator"
     )]
     election_lease: String,
+    /// The Deployment that runs this operator. If it is deleted, the operator withdraws its verdicts and exits
+    #[arg(long, env = "FENCEDLOCK_DEPLOYMENT", value_name = "NAMESPACE/NAME")]
+    deployment: Option<OwnDeployment>,
     /// Check the CRDs and the operator's RBAC permissions, then exit with 0 if all are present, or 1 if any
     /// is missing
     #[arg(long)]
@@ -86,7 +92,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
         return super::failure::runtime()?.block_on(check(settings));
     }
     let listener = args.listen.map(bind).transpose()?;
-    super::failure::runtime()?.block_on(serve(settings, listener))
+    super::failure::runtime()?.block_on(serve(settings, listener, args.deployment.as_ref()))
 }
 
 async fn check(settings: Settings) -> Result<u8, Failure> {
@@ -153,7 +159,11 @@ async fn connect() -> Result<(kube::Client, ApiServers), Failure> {
     Ok((cluster.client(Timeouts::OPERATOR).map_err(|error| no_cluster(&error))?, servers))
 }
 
-async fn serve(settings: Settings, listener: Option<TcpListener>) -> Result<u8, Failure> {
+async fn serve(
+    settings: Settings,
+    listener: Option<TcpListener>,
+    deployment: Option<&OwnDeployment>,
+) -> Result<u8, Failure> {
     let (client, servers) = connect().await?;
     let stop = CancellationToken::new();
     let mut terminate = signal(SignalKind::terminate())?;
@@ -168,16 +178,14 @@ async fn serve(settings: Settings, listener: Option<TcpListener>) -> Result<u8, 
         on_signal.cancel();
     });
     tracing::info!(version = env!("CARGO_PKG_VERSION"), scope = ?settings.scope, "starting");
-    operator::run(
-        client.clone(),
-        settings,
-        Arc::new(BuiltInBackends::new(client).with_servers(servers)),
-        Arc::default(),
-        listener,
-        stop,
-    )
-    .await
-    .map_err(|error| Failure::Other(error.to_string()))?;
+    let scope = settings.scope.clone();
+    let backends = Arc::new(BuiltInBackends::new(client.clone()).with_servers(servers));
+    let operator = operator::run(client.clone(), settings, backends, Arc::default(), listener, stop);
+    let outcome = match deployment {
+        Some(deployment) => Box::pin(run_until_uninstalled(&client, deployment, &scope, operator)).await,
+        None => operator.await,
+    };
+    outcome.map_err(|error| Failure::Other(error.to_string()))?;
     Ok(0)
 }
 

@@ -20,6 +20,7 @@ pub(crate) mod run;
 mod settings;
 mod shard;
 mod state;
+pub(crate) mod uninstall;
 mod watch;
 pub(crate) mod write;
 

@@ -33,6 +33,7 @@ mod external_locks;
 mod faults;
 mod guard;
 mod init;
+mod installation;
 mod keys;
 mod ledger;
 mod lock_services;

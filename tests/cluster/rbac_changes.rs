@@ -43,7 +43,7 @@ async fn until_reason(fixture: &Fixture, reason: &str) {
 }
 
 /// A ServiceAccount boundary that is `Enforced`.
-async fn enforce(fixture: &Fixture) -> RunningOperator {
+pub async fn enforce(fixture: &Fixture) -> RunningOperator {
     fixture.pod("first").await;
     fixture.declare("Enforce", json!({})).await;
     fixture.lab.patch_boundary(BOUNDARY, json!({"proof": {"interval": "1h"}})).await;

@@ -178,6 +178,27 @@ async fn page(address: &str, cookie: &str) -> (String, String) {
     (head.to_owned(), body.to_owned())
 }
 
+/// A running UI for one namespace, and the cookie of a user who is logged in.
+pub struct Session {
+    _ui: Ui,
+    home: String,
+    cookie: String,
+}
+
+impl Session {
+    pub async fn start(kubeconfig: &Path, namespace: &str) -> Self {
+        let mut ui = Ui::start(command(kubeconfig, &["--no-browser", "-n", namespace]));
+        let address = ui.address();
+        let (head, _) = page(&address, "").await;
+        let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
+        Self { _ui: ui, home: address.split_once("?key=").unwrap().0.into(), cookie: cookie.unwrap().into() }
+    }
+
+    pub async fn page(&self) -> String {
+        page(&self.home, &self.cookie).await.1
+    }
+}
+
 async fn until(address: &str, cookie: &str, what: &str, expected: impl Fn(&str) -> bool) {
     eventually(what, async || {
         let (_, page) = page(address, cookie).await;

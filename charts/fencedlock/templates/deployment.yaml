@@ -78,6 +78,8 @@ spec:
         - name: FENCEDLOCK_ELECTION_LEASE
           value: {{ include "fencedlock.name" . }}-operator
         {{- end }}
+        - name: FENCEDLOCK_DEPLOYMENT
+          value: {{ .Release.Namespace }}/{{ include "fencedlock.name" . }}
         - name: FENCEDLOCK_LOG_FORMAT
           value: {{ .Values.log.format }}
         - name: RUST_LOG
