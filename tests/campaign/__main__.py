@@ -29,7 +29,7 @@ UPGRADE = 15
 COPY = 50
 """After so many steps the copies are renewed that a restore brings back."""
 
-INCONCLUSIVE = ("violated", "false-alarm", "restless", "untried", "campaign-broken")
+INCONCLUSIVE = ("violated", "false-alarm", "miscounted", "restless", "untried", "campaign-broken")
 """Findings that do not count as detecting a defect: the product's own reports, and gaps in the run."""
 
 

@@ -22,6 +22,7 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable
@@ -58,6 +59,12 @@ GROWTH = 1.3
 LOSES = ("fail-over", "forget", "depose-primary")
 """Faults after which a server may lack writes that could be read, and that nobody had acknowledged."""
 
+RESETS_COUNTER = (*LOSES, "crash-postgres", "full-disk", "delete-boundary")
+"""Faults after which a PostgreSQL boundary may count its refused writes from a lower number."""
+
+ROLLS_BACK = {**dict.fromkeys(("pg", "ordered", "conditional"), LOSES), "redis": ("crash-redis", "full-disk"), "mysql": ("forget-mysql",)}
+"""The faults after which the fence of each kind of boundary may be lower than before, besides a restore."""
+
 
 @dataclass
 class Finding:
@@ -72,7 +79,7 @@ class Finding:
 def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
     rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, premature, unknown, epochs, repeated_takes, kept_out)
-    rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, shared_table, false_alarms, restless, grown)
+    rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, shared_table, false_alarms, false_rollbacks, miscounted, restless, grown)
     return [finding for rule in rules for finding in rule(events)]
 
 
@@ -478,14 +485,17 @@ def shared_table(events: list[Event]) -> list[Finding]:
     return found
 
 
+def _since_upgrade(events: list[Event]) -> list[Event]:
+    """The events after the last operator of an earlier release, which may raise false alarms and count twice."""
+    return events[max((at for at, event in enumerate(events) if event["what"] == "upgraded"), default=0) :]
+
+
 def false_alarms(events: list[Event]) -> list[Finding]:
     """A lock reported a restore that did not happen. Where owners take the fence, a failover can lose a take that an operator has read."""
     alarms: dict[tuple[str, int], Event] = {}
     fell: set[tuple[str, int]] = set()
     period, is_restoring = 0, False
-    # An operator of an earlier release may raise such an alarm.
-    start = max((at for at, event in enumerate(events) if event["what"] == "upgraded"), default=0)
-    for event in events[start:]:
+    for event in _since_upgrade(events):
         if event["what"] in ("restored", "recovered"):
             period, is_restoring = period + 1, event["what"] == "restored"
         elif event["what"] == "fence-fell" and event["lock"] in EXTERNAL:
@@ -493,6 +503,48 @@ def false_alarms(events: list[Event]) -> list[Finding]:
         elif event["what"] == "status" and event.get("reason") == "StateRolledBack" and not is_restoring:
             alarms.setdefault((event["lock"], period), event)
     return [Finding("false-alarm", key[0], "the lock reported StateRolledBack, and nothing was restored", [event]) for key, event in alarms.items() if key not in fell]
+
+
+def false_rollbacks(events: list[Event]) -> list[Finding]:
+    """An Event says that a fence was rolled back, before any fault that could have done that."""
+    found: dict[str, Finding] = {}
+    faults: set[object] = set()
+    for event in _since_upgrade(events):
+        if event["what"] == "restored":
+            break
+        if event["what"] == "step":
+            faults |= {event.get("fault"), event.get("extra")}
+        elif event["what"] == "announced" and event["reason"] == "FenceRolledBack":
+            if faults.isdisjoint(ROLLS_BACK.get(event["boundary"].partition("-")[0], ())):
+                says = f"an Event reported FenceRolledBack for {event['boundary']}, whose server had lost nothing"
+                found.setdefault(event["boundary"], Finding("false-alarm", event["lock"], says, [event]))
+    return list(found.values())
+
+
+def miscounted(events: list[Event]) -> list[Finding]:
+    """The operators' Events report more refused writes than a PostgreSQL guard counted, or a status goes back to an earlier count.
+
+    Events may be dropped, so fewer prove nothing.
+    """
+    found: dict[str, Finding] = {}
+    counted: Counter[str] = Counter()
+    for event in _of(events, "counter"):
+        counted[event["boundary"]] += event["value"] - (event["before"] if event["value"] >= event["before"] else 0)
+    reported: Counter[str] = Counter()
+    may_reset = False
+    # From the first reading of the servers on, a status may be missing: the run ends, or a server is restored.
+    for event in itertools.takewhile(lambda event: event["what"] != "reads", _since_upgrade(events)):
+        may_reset |= event["what"] == "step" and not {event.get("fault"), event.get("extra")}.isdisjoint(RESETS_COUNTER)
+        name, says = event.get("boundary", ""), ""
+        if event["what"] == "announced" and event["reason"] == "WritesRefused":
+            reported[name] += int(event["note"].split()[0])
+            if reported[name] > counted[name]:
+                says = f"Events report {reported[name]} refused writes for {name}, whose guard counted {counted[name]}"
+        elif event["what"] == "counter" and event["value"] < event["before"] and not may_reset:
+            says = f"the count of refused writes in the status of {name} went from {event['before']} back to {event['value']}"
+        if says and name.startswith("pg-"):
+            found.setdefault(name, Finding("miscounted", name.removeprefix("pg-"), says, [event]))
+    return list(found.values())
 
 
 def restless(events: list[Event]) -> list[Finding]:

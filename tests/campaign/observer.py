@@ -41,7 +41,10 @@ class Observer:
         self._open: set[str] = set()
         """Locks that lacked their last boundary, and were not enforced since: what is not declared is not fenced."""
         self._leases: dict[str, tuple[str | None, str | None]] = {}
-        for follows in (("fencedlocks", "status", self._lock), ("writeboundaries", "status", self._boundary), ("leases", "spec", self._lease)):
+        self._counters: dict[str, int] = {}
+        self._announced: set[str] = set()
+        statuses_and_leases = ("fencedlocks", "status", self._lock), ("writeboundaries", "status", self._boundary), ("leases", "spec", self._lease)
+        for follows in (*statuses_and_leases, ("events", "", self._event)):
             threading.Thread(target=self._follow, args=follows, daemon=True).start()
         threading.Thread(target=self._mark, daemon=True).start()
 
@@ -50,7 +53,7 @@ class Observer:
         while True:
             try:
                 for item in kube.follow(path_of(kind)):
-                    see(item["metadata"]["name"], {} if item.get("deleted") else item.get(part, {}))
+                    see(item["metadata"]["name"], {} if item.get("deleted") else item.get(part, {}) if part else item)
             except (Unreachable, Refused):
                 time.sleep(0.1)
 
@@ -90,10 +93,19 @@ class Observer:
         if epoch < self._fences.get(name, 0):
             self._history.add("fence-fell", lock=name.partition("-")[2], boundary=name)
         self._fences[name] = epoch
+        if (counter := status.get("guardCounter", 0)) != self._counters.get(name, 0):
+            self._history.add("counter", boundary=name, before=self._counters.get(name, 0), value=counter)
+            self._counters[name] = counter
         told = {key: status.get(key) for key in ("verdict", "reason", "provenAt")}
         if self.writes.get(name) != told:
             self._history.add("boundary", boundary=name, **told)
             self.writes[name] = told
+
+    def _event(self, name: str, event: Object) -> None:
+        if event.get("reason") in ("FenceRolledBack", "WritesRefused") and name not in self._announced:
+            self._announced.add(name)
+            boundary = event["involvedObject"]["name"]
+            self._history.add("announced", lock=boundary.partition("-")[2], boundary=boundary, reason=event["reason"], note=event["message"][:160])
 
     def _lease(self, name: str, spec: Object) -> None:
         told = (spec.get("holderIdentity"), spec.get("acquireTime"))

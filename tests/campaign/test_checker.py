@@ -80,6 +80,23 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(keyed_alarm, fell), [])
         self.assertEqual(self.found(fell, restored, recovered, keyed_alarm), ["false-alarm"])
 
+    def test_a_rollback_event_needs_a_fault_that_can_lower_that_fence(self) -> None:
+        alarm = of("announced", reason="FenceRolledBack")
+        for fault, found in (("fail-over", []), ("crash-redis", ["false-alarm"]), ("kill-operator", ["false-alarm"])):
+            self.assertEqual(self.found({"what": "step", "fault": fault}, alarm), found)
+        self.assertEqual(self.found(alarm, {"what": "step", "fault": "fail-over"}), ["false-alarm"])
+        self.assertEqual(self.found({"what": "restored", "server": "restore-etcd"}, alarm), [])
+        self.assertEqual(self.found(alarm, {"what": "upgraded"}), [])
+
+    def test_refusals_that_two_operators_report_are_found(self) -> None:
+        counter, report = of("counter", before=0, value=7), of("announced", reason="WritesRefused", note="7 writes were refused")
+        self.assertEqual(self.found(report, counter), [])
+        self.assertEqual(self.found(counter, report, report), ["miscounted"])
+        fall = of("counter", before=7, value=0)
+        self.assertEqual(self.found(counter, fall), ["miscounted"])
+        self.assertEqual(self.found(counter, report, {"what": "step", "fault": "fail-over"}, fall, counter, report), [], "the counter began again")
+        self.assertEqual(self.found(counter, report, report, {"what": "upgraded"}), [])
+
     def test_a_write_of_a_former_owner_is_found_before_its_successor_wrote(self) -> None:
         self.assertEqual(self.found(*TWO, accepted([1, 6, 1, "x"])), ["false-green"])
         unproven = [event | {"verdict": "Unproven"} if event["what"] == "status" else event for event in TWO]
