@@ -7,6 +7,10 @@
 //! Every pod always has a write in flight at each server that admits it. There is no clock: such a write
 //! stays in flight until its pod terminates, or until a timer expires that was started after its admission.
 //! That is the assumption that the drain outlasts the API server's write deadline.
+//!
+//! In a scenario with a [`Crash`], the leading container of pod A can exit and restart. The fence admits the
+//! pod, so the new process writes as soon as it leads, even in a term that no operator has seen. It is assumed
+//! not to write before that.
 
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
@@ -57,12 +61,30 @@ struct Operator {
     settling: Option<Timer>,
     /// Whether it has seen the contract withdrawn, in order to skip an API server. This can be stale.
     has_withdrawn: bool,
+    /// The term that the Lease showed when it was read for the current drain. This can be stale.
+    term_read: Option<usize>,
+}
+
+/// The containers of pod A.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct Containers {
+    /// The term during which the leading container exited, as the kubelet reports.
+    exited_in: Option<usize>,
+    /// Whether that container has not led since it restarted.
+    is_standby: bool,
+    /// Whether another container that could hold the lock has exited.
+    has_other_exited: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
-    /// The newest epoch, as an index into [`Scenario::owners`].
+    /// The Lease's term, as an index into [`Scenario::owners`].
+    term: usize,
+    /// The newest term that got an epoch. An epoch has the index of its term.
     issued: usize,
+    /// The terms that ended without an epoch, one bit each.
+    missed: u8,
+    containers: Containers,
     /// The newest epoch whose grant became `Active`.
     active: usize,
     /// Whether the stored status reports `AfterActivation`.
@@ -82,6 +104,13 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
     EpochIsIssued,
+    /// Only with a [`Crash`]. Otherwise, each term begins with its epoch.
+    LeaseChangesHands,
+    LeaderRestarts,
+    OtherContainerRestarts,
+    RestartedLeaderContinuesTerm,
+    ReadsLease(usize),
+    OpensAfterCrash(usize),
     ServerCatchesUp(usize),
     PodTerminates(Pods),
     PodIsForceDeleted(Pods),
@@ -132,6 +161,27 @@ enum Defect {
     CachedProofIsReported,
     EnforceBeginsSettled,
     ReleaseDropsEpoch,
+    /// A crash ends the drain although the holder identity does not name the process.
+    IdentityIsIgnored,
+    /// The exit of any one container counts as the crash.
+    OneExitSuffices,
+    /// An exit from before the term counts as the crash.
+    EarlierExitCounts,
+    MissedTermIsIgnored,
+    /// The operator looks for a missed term before the API servers have confirmed the closed fence.
+    LeaseIsReadBeforeConfirmation,
+    CrashEndsFullDrain,
+}
+
+/// The circumstances of a crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Crash {
+    /// The holder identity changes at each start.
+    NamedProcess,
+    /// The holder identity is the pod's name, so the restarted container can continue the term.
+    PlainName,
+    /// Like `NamedProcess`, but a proxy keeps a dead client's requests alive, and `FullDrain` is set.
+    BehindProxy,
 }
 
 /// The bounds of one check.
@@ -145,6 +195,7 @@ struct Scenario {
     skips: u8,
     /// The maximum number of times that the boundary is deleted and recreated.
     releases: u8,
+    crash: Option<Crash>,
 }
 
 struct Handover {
@@ -168,7 +219,8 @@ impl State {
     /// Starts a write of every running pod that a server admits.
     fn start_writes(&mut self) {
         let [first, second] = self.servers.map(|revision| self.revisions[revision].admitted());
-        self.in_flight = (self.in_flight | first | second) & !self.terminated;
+        let standby = if self.containers.is_standby { A } else { NO_POD };
+        self.in_flight = (self.in_flight | ((first | second) & !standby)) & !self.terminated;
         for operator in &mut self.operators {
             for timer in operator.drain.iter_mut().chain(&mut operator.settling) {
                 timer.admitted_since |= first | second;
@@ -182,6 +234,7 @@ impl State {
         for operator in &mut self.operators {
             operator.drain.take_if(|timer| role.drain.is_none_or(|(id, _)| id != timer.id));
             operator.has_withdrawn &= role.drain.is_some();
+            operator.term_read.take_if(|_| role.drain.is_none());
             operator.settling.take_if(|timer| role.unsettled != Some(timer.id));
         }
     }
@@ -274,6 +327,50 @@ impl Handover {
         Some(())
     }
 
+    fn begin_term(&self, state: &mut State) -> Option<()> {
+        state.missed |= u8::from(state.issued < state.term) << state.term;
+        state.term += 1;
+        state.containers.is_standby &= *self.scenario.owners.get(state.term)? != A;
+        Some(())
+    }
+
+    fn restart_leader(&self, state: &mut State) -> Option<()> {
+        require(state.containers.exited_in.is_none())?;
+        state.containers.exited_in = Some(state.term);
+        state.containers.is_standby = true;
+        if self.scenario.crash != Some(Crash::BehindProxy) {
+            state.in_flight &= !A;
+        }
+        Some(())
+    }
+
+    fn read_lease(&self, state: &mut State, operator: usize) -> Option<()> {
+        let operator = &mut state.operators[operator];
+        require(operator.drain.is_some() || self.has(Defect::LeaseIsReadBeforeConfirmation))?;
+        operator.term_read = Some(state.term);
+        Some(())
+    }
+
+    fn open_after_crash(&self, state: &mut State, operator: usize) -> Option<()> {
+        let role = state.role();
+        let operator = state.operators[operator];
+        require(operator.drain.is_some() && role.drain?.1 == A && role.pod != A)?;
+        require(match self.scenario.crash? {
+            Crash::NamedProcess => true,
+            Crash::PlainName => self.has(Defect::IdentityIsIgnored),
+            Crash::BehindProxy => self.has(Defect::CrashEndsFullDrain),
+        })?;
+        let admitted = state.revisions.iter().rfind(|role| role.drain.is_none())?.epoch;
+        let Containers { exited_in, has_other_exited, .. } = state.containers;
+        let has_exited =
+            exited_in.is_some_and(|term| term >= admitted || self.has(Defect::EarlierExitCounts));
+        require(has_other_exited && (has_exited || self.has(Defect::OneExitSuffices)))?;
+        let is_next_term = role.epoch == admitted + 1 && operator.term_read == Some(role.epoch);
+        require(is_next_term || self.has(Defect::MissedTermIsIgnored))?;
+        state.revisions.push(Role { drain: None, ..role });
+        Some(())
+    }
+
     fn record_active(&self, state: &mut State) -> Option<()> {
         let role = state.role();
         // The lock's status is written by compare-and-swap, so only the newest grant can become active.
@@ -308,9 +405,9 @@ impl Handover {
         Some(())
     }
 
-    /// The pods with a write in flight that have neither the active grant nor a later one.
+    /// The pods with a write in flight that have neither the active grant nor a later term.
     fn stale_writers(&self, state: &State) -> Pods {
-        let owners = &self.scenario.owners[state.active..=state.issued];
+        let owners = &self.scenario.owners[state.active..=state.term];
         owners.iter().fold(state.in_flight, |stale, owner| stale & !owner)
     }
 }
@@ -327,7 +424,10 @@ impl Model for Handover {
     fn init_states(&self) -> Vec<State> {
         let pod = self.scenario.owners[0];
         vec![State {
+            term: 0,
             issued: 0,
+            missed: 0,
+            containers: Containers::default(),
             active: 0,
             has_contract: true,
             revisions: vec![Role { epoch: 0, pod, enforces: true, drain: None, unsettled: None }],
@@ -349,7 +449,21 @@ impl Model for Handover {
             Action::ReportsContract,
         ]);
         actions.extend((0..state.servers.len()).map(Action::ServerCatchesUp));
-        actions.extend((0..=state.issued).map(|epoch| Action::Closes { epoch }));
+        let epochs = (0..=state.issued).filter(|epoch| state.missed & (1 << epoch) == 0);
+        actions.extend(epochs.map(|epoch| Action::Closes { epoch }));
+        if self.scenario.crash.is_some() {
+            actions.extend([
+                Action::LeaseChangesHands,
+                Action::LeaderRestarts,
+                Action::OtherContainerRestarts,
+                Action::RestartedLeaderContinuesTerm,
+            ]);
+            let operators = 0..state.operators.len();
+            actions.extend(
+                operators
+                    .flat_map(|operator| [Action::ReadsLease(operator), Action::OpensAfterCrash(operator)]),
+            );
+        }
         for &pod in self.scenario.exiting {
             if pod & (state.terminated | state.force_deleted) == NO_POD {
                 actions.extend([Action::PodTerminates(pod), Action::PodIsForceDeleted(pod)]);
@@ -373,9 +487,22 @@ impl Model for Handover {
         let mut state = last.clone();
         match action {
             Action::EpochIsIssued => {
-                state.issued += 1;
-                require(state.issued < self.scenario.owners.len())?;
+                if self.scenario.crash.is_none() {
+                    self.begin_term(&mut state)?;
+                }
+                state.issued = state.term;
             }
+            Action::LeaseChangesHands => self.begin_term(&mut state)?,
+            Action::LeaderRestarts => self.restart_leader(&mut state)?,
+            Action::OtherContainerRestarts => state.containers.has_other_exited = true,
+            Action::RestartedLeaderContinuesTerm => {
+                require(
+                    self.scenario.crash == Some(Crash::PlainName) && self.scenario.owners[state.term] == A,
+                )?;
+                state.containers.is_standby = false;
+            }
+            Action::ReadsLease(operator) => self.read_lease(&mut state, operator)?,
+            Action::OpensAfterCrash(operator) => self.open_after_crash(&mut state, operator)?,
             Action::ServerCatchesUp(server) => {
                 require(state.servers[server] < state.revision())?;
                 state.servers[server] += 1;
@@ -440,10 +567,17 @@ impl Model for Handover {
     }
 }
 
-const TAKEOVERS: Scenario = Scenario { owners: &[A, B, C], exiting: &[], skips: 0, releases: 0 };
+const TAKEOVERS: Scenario = Scenario { owners: &[A, B, C], exiting: &[], skips: 0, releases: 0, crash: None };
 const ROLLOUT: Scenario = Scenario { exiting: &[A, B], ..TAKEOVERS };
 const UNREACHABLE_SERVER: Scenario = Scenario { owners: &[A, B], skips: 2, ..TAKEOVERS };
 const RECREATED_BOUNDARY: Scenario = Scenario { releases: 1, ..TAKEOVERS };
+const CRASH: Scenario = Scenario { owners: &[A, B], crash: Some(Crash::NamedProcess), ..TAKEOVERS };
+const PLAIN_NAME: Scenario = Scenario { crash: Some(Crash::PlainName), ..CRASH };
+const BEHIND_PROXY: Scenario = Scenario { crash: Some(Crash::BehindProxy), ..CRASH };
+/// The restarted container leads before another pod does.
+const SECOND_TERM: Scenario = Scenario { owners: &[A, A, B], ..CRASH };
+/// The restarted container takes the Lease back, perhaps before the fence has closed.
+const COMEBACK: Scenario = Scenario { owners: &[A, B, A, C], exiting: &[B], ..CRASH };
 
 fn assert_holds(scenario: Scenario) {
     let checker = Handover { scenario, defect: None }.checker().spawn_bfs().join();
@@ -480,6 +614,33 @@ fn handover_holds_when_faults_combine() {
     assert_holds(Scenario { releases: 1, ..ROLLOUT });
     assert_holds(Scenario { releases: 1, ..UNREACHABLE_SERVER });
     assert_holds(Scenario { skips: 2, ..TAKEOVERS });
+}
+
+#[test]
+fn handover_holds_when_a_container_crashes_and_restarts() {
+    for scenario in [CRASH, PLAIN_NAME, BEHIND_PROXY, SECOND_TERM, COMEBACK, Scenario { skips: 1, ..CRASH }] {
+        assert_holds(scenario);
+    }
+}
+
+#[test]
+fn a_crash_ends_the_drain() {
+    let model = Handover { scenario: CRASH, defect: None };
+    let history = [
+        Action::LeaderRestarts,
+        Action::OtherContainerRestarts,
+        Action::LeaseChangesHands,
+        Action::EpochIsIssued,
+        Action::Closes { epoch: 1 },
+        Action::ServerCatchesUp(0),
+        Action::ServerCatchesUp(0),
+        Action::Confirms(1),
+        Action::ReadsLease(1),
+        Action::OpensAfterCrash(1),
+    ];
+    let start = model.init_states().remove(0);
+    let opened = history.into_iter().try_fold(start, |state, action| model.next_state(&state, action));
+    assert_eq!(opened.unwrap().role().admitted(), B);
 }
 
 /// A stalls, B exits while it waits, and C must still wait for A.
@@ -526,6 +687,12 @@ fn detects_each_removed_rule() {
         (Defect::CachedProofIsReported, UNREACHABLE_SERVER, NO_STALE_WRITE),
         (Defect::EnforceBeginsSettled, RECREATED_BOUNDARY, NO_STALE_WRITE),
         (Defect::ReleaseDropsEpoch, RECREATED_BOUNDARY, NEVER_FALLS),
+        (Defect::IdentityIsIgnored, PLAIN_NAME, NO_STALE_WRITE),
+        (Defect::OneExitSuffices, CRASH, NO_STALE_WRITE),
+        (Defect::EarlierExitCounts, SECOND_TERM, NO_STALE_WRITE),
+        (Defect::MissedTermIsIgnored, SECOND_TERM, NO_STALE_WRITE),
+        (Defect::LeaseIsReadBeforeConfirmation, COMEBACK, NO_STALE_WRITE),
+        (Defect::CrashEndsFullDrain, BEHIND_PROXY, NO_STALE_WRITE),
     ] {
         let finish = HasDiscoveries::AllOf([property].into());
         let checker =
