@@ -1,7 +1,7 @@
 //! Dry runs that the real policy evaluates as if a given pod had sent them, and the confirmation of a fence
 //! at every API server.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use backon::{BackoffBuilder, ExponentialBuilder};
 use futures::future::join_all;
@@ -75,43 +75,81 @@ pub(super) struct Confirmation {
     pub(super) failure: Option<Unconfirmed>,
 }
 
-/// Waits for at most `limit` until every API server enforces a revision of the account's Role.
+/// Waits for about `limit` until every API server enforces a revision of the account's Role.
 pub(super) async fn confirm(
     servers: &ApiServerClients,
     account: &Enrolment,
     revision: &str,
     limit: Duration,
 ) -> Confirmation {
-    let attempts =
-        servers.clients.iter().map(|(name, client)| confirm_at(name, client, account, revision, limit));
+    let attempts = servers.clients.iter().map(|(name, client)| {
+        confirm_at(name, move || send(client, account, Some(UNBOUND), Some(revision)), limit)
+    });
     let results = join_all(attempts).await;
     let confirmed = results.iter().flatten().count();
     let undiscovered = servers.incomplete_reason.clone().map(Unconfirmed::Unreachable);
     Confirmation { confirmed, failure: results.into_iter().filter_map(Result::err).chain(undiscovered).max() }
 }
 
-async fn confirm_at(
+/// Repeats a probe until the server confirms. Only the pauses between attempts count towards `limit`, and each
+/// attempt has that timeout. So a stall of either side cannot make an early response the final one.
+async fn confirm_at<F: Future<Output = WriteResponse>>(
     server: &str,
-    client: &Client,
-    account: &Enrolment,
-    revision: &str,
+    probe: impl Fn() -> F,
     limit: Duration,
 ) -> Result<(), Unconfirmed> {
-    let started = Instant::now();
-    let mut failure = Unconfirmed::Unreachable(format!("{server}: {}", BackendError::TimedOut(limit)));
     let backoff = ExponentialBuilder::new().with_min_delay(FIRST_DELAY).with_max_delay(limit / 10);
-    for delay in backoff.without_max_times().build() {
-        let Some(remaining) = limit.checked_sub(started.elapsed()) else { break };
-        failure = match timeout(remaining, send(client, account, Some(UNBOUND), Some(revision))).await {
-            Ok(WriteResponse::Rejected(message)) if message == CONFIRMED => return Ok(()),
-            Ok(WriteResponse::Rejected(_)) => Unconfirmed::Lagging(server.to_owned()),
-            Ok(WriteResponse::Accepted) => Unconfirmed::NotEnforcing(server.to_owned()),
-            Ok(WriteResponse::Unclear(cause)) => {
+    let mut delays = backoff.without_max_times().with_total_delay(Some(limit)).build();
+    loop {
+        let timed_out = |_| WriteResponse::Unclear(BackendError::TimedOut(limit).to_string());
+        let failure = match timeout(limit, probe()).await.unwrap_or_else(timed_out) {
+            WriteResponse::Rejected(message) if message == CONFIRMED => return Ok(()),
+            WriteResponse::Rejected(_) => Unconfirmed::Lagging(server.to_owned()),
+            WriteResponse::Accepted => Unconfirmed::NotEnforcing(server.to_owned()),
+            WriteResponse::Unclear(cause) => {
                 return Err(Unconfirmed::Unreachable(format!("{server}: {cause}")));
             }
-            Err(_) => break,
         };
-        sleep(delay).await;
+        sleep(delays.next().ok_or(failure)?).await;
     }
-    Err(failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, future::pending};
+
+    use super::*;
+
+    const LIMIT: Duration = Duration::from_millis(100);
+
+    /// Confirms at a server that has not loaded the Role at the first probe, and then responds with `later`.
+    async fn confirm_with(stall: Duration, later: fn() -> Option<WriteResponse>) -> Result<(), Unconfirmed> {
+        let is_first = Cell::new(true);
+        let probe = || async {
+            if is_first.replace(false) {
+                // The fault: the whole process stops.
+                std::thread::sleep(stall);
+                return WriteResponse::Accepted;
+            }
+            match later() {
+                Some(response) => response,
+                None => pending().await,
+            }
+        };
+        confirm_at("s", probe, LIMIT).await
+    }
+
+    #[tokio::test]
+    async fn a_response_from_before_a_stall_is_not_a_failure() {
+        let confirms = || Some(WriteResponse::Rejected(CONFIRMED.to_owned()));
+        assert_eq!(confirm_with(LIMIT * 2, confirms).await, Ok(()));
+        let result = confirm_with(Duration::ZERO, || None).await;
+        assert!(matches!(result, Err(Unconfirmed::Unreachable(_))), "{result:?}");
+    }
+
+    #[tokio::test]
+    async fn a_server_that_keeps_accepting_is_not_enforcing() {
+        let result = confirm_with(LIMIT * 2, || Some(WriteResponse::Accepted)).await;
+        assert_eq!(result, Err(Unconfirmed::NotEnforcing("s".to_owned())));
+    }
 }
