@@ -137,6 +137,23 @@ impl GrantDecision {
             || self.revoked.as_ref() != input.revoked
             || self.rolled_back
     }
+
+    /// Mints one more epoch, so that one is free to close fences without a holder (docs/design.md, Grants). A
+    /// grant, which must be pending, moves to the new epoch. Changes nothing if no epoch can be minted.
+    ///
+    /// Like a revocation, this does not wait for a fence that is unreadable or implausible, which would leave
+    /// the other boundaries open to the former owner.
+    #[cfg(feature = "operator")]
+    pub(crate) fn add_closing_epoch(&mut self, input: &GrantInput<'_>) {
+        let input =
+            GrantInput { remembered: input.remembered.max(self.epoch), unreadable_fence: None, ..*input };
+        let Ok(minted) = mint(&input).or_else(|_| mint(&GrantInput { fences: &[], ..input })) else { return };
+        self.epoch = Some(minted.epoch);
+        self.reserve = minted.reserve;
+        if let Some(grant) = &mut self.grant {
+            grant.epoch = minted.epoch;
+        }
+    }
 }
 
 /// Computes the next epoch and grant. `now` is used only to timestamp a new grant.

@@ -60,17 +60,23 @@ impl RecentOwner {
 
     /// The time after which a container must have started to count as a new process.
     fn threshold(&self, holder: &Holder) -> Timestamp {
-        let acquired = self.acquired.as_ref().map(|at| at.0);
-        match (&self.process, holder.process(), acquired) {
+        match (&self.process, holder.process()) {
             // The same UUID is the same process, regardless of timestamps.
-            (Some(earlier), Some(now), _) if earlier == now => Timestamp::MAX,
+            (Some(earlier), Some(now)) if earlier == now => Timestamp::MAX,
+            (earlier, now) => self.last_possible_start(earlier.is_some() && now.is_some()),
+        }
+    }
+
+    /// The latest time at which a container that held this term can have started.
+    pub(crate) fn last_possible_start(&self, identity_names_process: bool) -> Timestamp {
+        match self.acquired.as_ref().map(|at| at.0) {
             // The former owner was running when it acquired the lock, so anything started later is another
             // process, with its own identity. Both times come from the node's clock.
-            (Some(_), Some(_), Some(acquired)) => acquired,
+            Some(acquired) if identity_names_process => acquired,
             // A process that restarts under the same identity continues the term, so only a start after the
-            // term's end is new. The end comes from the operator's clock, so the acquisition time, from the
+            // term's end is new. The end may come from another clock, so the acquisition time, from the
             // node's, is a lower bound.
-            (.., acquired) => acquired.map_or(self.until.0, |acquired| acquired.max(self.until.0)),
+            acquired => acquired.map_or(self.until.0, |acquired| acquired.max(self.until.0)),
         }
     }
 }
@@ -84,8 +90,34 @@ pub struct ProcessReuse {
     pub container: String,
 }
 
-/// Returns the recent owners after the grant `last` has ended. `existing_pods` holds the uids of existing
-/// pods, if known. Deleted pods never return, so they can be pruned.
+/// The largest assumed difference between the clocks of two nodes.
+#[cfg(feature = "operator")]
+const CLOCK_MARGIN: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// The time after which a container that starts cannot have continued the term of the ended grant `last`.
+///
+/// That is the term's last renewal, which comes from the same clock as the container's start. If it was
+/// missed, it is the successor's acquisition plus a margin, and without a successor it is `now`.
+#[cfg(feature = "operator")]
+pub(crate) fn term_end(
+    last: &Grant,
+    lease: Option<&super::term::LeaseView>,
+    last_renewal: Option<Timestamp>,
+    now: &Time,
+) -> Time {
+    // After a revocation or a rollback, the same holder may still be renewing.
+    let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else { return now.clone() };
+    let takeover = || {
+        let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
+        // Some clients keep their predecessor's time.
+        let is_own = last.term.acquire_time.is_some_and(|earlier| earlier < acquired);
+        acquired.min(now.0).checked_add(CLOCK_MARGIN).ok().filter(|_| is_own)
+    };
+    Time(crate::text::truncate_to_seconds(last_renewal.or_else(takeover).unwrap_or(now.0)))
+}
+
+/// Returns the recent owners after the grant `last` has ended at the time `now`. `existing_pods` holds the
+/// uids of existing pods, if known. Deleted pods never return, so they can be pruned.
 pub fn record_ended_grant(
     recent: &[RecentOwner],
     last: &Grant,
@@ -312,6 +344,33 @@ mod tests {
             detect_reuse(&between, &grant(3, "a", "", 25), Some(&pod("other", [25, 25])), all).is_some(),
             "another pod's state is ignored"
         );
+    }
+
+    #[cfg(feature = "operator")]
+    #[test]
+    fn a_term_ends_at_its_last_renewal_or_shortly_after_the_takeover() {
+        let lease = |holder: &str, acquired| crate::epoch::term::LeaseView {
+            uid: "u".into(),
+            resource_version: "2".into(),
+            holder: Ok(Holder::new(holder).ok()),
+            transitions: None,
+            acquire_time: Some(at(acquired)),
+            renew_time: None,
+            duration_seconds: None,
+        };
+        for (case, lease, last_renewal, expected) in [
+            ("the renewal was seen", Some(lease("b", 40)), Some(25), 25),
+            ("it was missed", Some(lease("b", 40)), None, 45),
+            ("the successor's clock is ahead", Some(lease("b", 900)), None, 105),
+            ("the successor kept the old time", Some(lease("b", 10)), None, 100),
+            ("a release was seen", Some(lease("", 40)), Some(25), 25),
+            ("a release was missed", Some(lease("", 40)), None, 100),
+            ("the same holder", Some(lease("a", 40)), Some(25), 100),
+            ("no Lease", None, None, 100),
+        ] {
+            let end = term_end(&grant(1, "a", "", 10), lease.as_ref(), last_renewal.map(at), &Time(at(100)));
+            assert_eq!(end.0, at(expected), "{case}");
+        }
     }
 
     /// A grant that was blocked and dropped must not hide the intervening owner from the next grant of the

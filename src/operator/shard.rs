@@ -31,6 +31,7 @@ use super::{
         guard_index::GuardIndex,
         ledgers::Ledgers,
         proofs::Proofs,
+        renewals::Renewals,
         shared_reads::SharedReads,
         unclassified::Unclassified,
         watch_health::{self, WatchHealth, Watches},
@@ -76,6 +77,7 @@ pub(super) struct Shard {
     pub(super) watches: Watches,
     pub(super) boundaries_by_lock: Groups,
     pub(super) leases: Followed<LeaseView>,
+    pub(super) renewals: Renewals,
     pub(super) unclassified: Unclassified,
     pub(super) pods: Followed<CachedPod>,
     /// Shared list requests for boundaries, by namespace.
@@ -141,6 +143,7 @@ impl Shard {
             watches: Watches::default(),
             boundaries_by_lock: Groups::default(),
             leases: Followed::default(),
+            renewals: Renewals::default(),
             unclassified: Unclassified::default(),
             pods: Followed::default(),
             boundary_lists: Arc::default(),

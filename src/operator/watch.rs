@@ -322,6 +322,8 @@ pub(super) async fn leases(shard: Arc<Shard>) {
         |u| &u.watches.leases,
         "leases.coordination.k8s.io",
         |event| {
+            // First, because `follow` starts the reconcile that needs the renewal.
+            record_renewal(&shard, &event);
             let key = follow(&shard, &shard.leases, &event, state);
             match (&event, key) {
                 (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
@@ -334,6 +336,18 @@ pub(super) async fn leases(shard: Arc<Shard>) {
         },
     )
     .await;
+}
+
+fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
+    match event {
+        Event::Apply(lease) | Event::InitApply(lease) => {
+            let key = key_of(lease);
+            shard.renewals.record(&key, lease.view.as_ref().filter(|_| shard.leases.is_followed(&key)));
+        }
+        Event::Delete(lease) => shard.renewals.record(&key_of(lease), None),
+        Event::Init => shard.renewals.forget_all(),
+        Event::InitDone => {}
+    }
 }
 
 /// Watches the metadata of pods. Those that hold no lock are dropped.

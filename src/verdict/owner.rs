@@ -181,9 +181,9 @@ pub fn process_reuse_message(holder: &Holder, reused: &ProcessReuse) -> String {
         |epoch| format!("its pod owned the lock under epoch {epoch}, and others have owned it since"),
     );
     format!(
-        "{name:?} may be a former owner's process: {before}. Container {:?} was not restarted, so a \
-         delayed write of its first term would be accepted now. Restart it (kubectl delete pod), or let \
-         another pod take over",
+        "{name:?} may be a former owner's process: {before}. Container {:?} is not known to have started \
+         after that term, so a delayed write of that term could be accepted now. Delete the pod (kubectl \
+         delete pod)",
         reused.container
     )
 }
@@ -210,8 +210,9 @@ fn check_restarts(
             reason: reason::CONTAINER_RESTARTED,
             message: format!(
                 "container {container:?} of the owner's pod was started at {at}, after the lock was \
-                 acquired. If it is the owner, writes from before its restart may still be in flight: use \
-                 an identity that changes at each start, such as client-go's <pod>_<uuid>"
+                 acquired. If it is the owner, writes from before its restart may still be in flight. Delete \
+                 the pod (kubectl delete pod) to begin a new term. With an identity that changes at each \
+                 start, such as client-go's <pod>_<uuid>, the owner's restart begins one by itself"
             ),
         },
         None => OwnerUnique {

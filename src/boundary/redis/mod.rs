@@ -40,6 +40,7 @@ mod template;
 pub(super) mod worker;
 
 pub use backend::{Redis, RedisBoundaryRef};
+pub(crate) use names::password_hash;
 pub use shared_state::SharedState;
 pub use template::{OPERATOR, Template};
 

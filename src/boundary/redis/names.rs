@@ -106,7 +106,7 @@ pub(super) fn is_owner(user: &str) -> bool {
 }
 
 /// The password hash at the end of a holder identity.
-pub(super) fn password_hash(holder: &str) -> Option<&str> {
+pub(crate) fn password_hash(holder: &str) -> Option<&str> {
     let (_, hash) = holder.rsplit_once('_')?;
     let is_hash =
         hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));

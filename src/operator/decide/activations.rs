@@ -43,7 +43,7 @@ pub(super) fn pod_requirements(observed: &LockSnapshot) -> PodRequirements {
 
 /// Returns `HeldBack` with the reason if a boundary that identifies owners by pod must not admit the grant's
 /// holder.
-fn held_back(
+pub(super) fn held_back(
     entry: &BoundaryEntry,
     observed: &LockSnapshot,
     grant: &Grant,
@@ -113,6 +113,17 @@ pub(super) fn activations(
     observed.boundaries.iter().filter_map(|b| Some((b.name.clone(), activation(b)?))).collect()
 }
 
+/// The boundary, if the operator may move its fence without a grant.
+pub(super) fn activatable<'a>(
+    observed: &LockSnapshot,
+    entry: &'a BoundaryEntry,
+) -> Option<&'a WriteBoundary> {
+    let BoundaryEntryState::Present { object, has_backend: true, .. } = &entry.state else { return None };
+    let postponed =
+        installation::postponement_reason(object, Some(&observed.lock), observed.older.as_deref());
+    (postponed.is_none() && observed.lock.spec.waits_for(&object.spec)).then_some(object)
+}
+
 /// The boundaries that admit a former owner while the lock is vacant, for example after their store was
 /// restored. No owner's activation will move these fences, so they are raised to the lock's last epoch with
 /// no holder.
@@ -121,18 +132,10 @@ pub(super) fn fences_to_raise<'a>(
     lock_state: &'a LockState,
 ) -> impl Iterator<Item = String> + 'a {
     let is_vacant = matches!(lock_state, LockState::Found { vacant: Some(_), .. });
-    let is_behind = |entry: &&BoundaryEntry| match &entry.state {
-        BoundaryEntryState::Present { object, has_backend: true, .. } => {
-            let fence = object.status.as_ref().and_then(|status| status.fence.as_ref());
-            let fence = fence.map(|fence| (fence.epoch, fence.holder.clone()));
-            let may_install =
-                installation::postponement_reason(object, Some(&observed.lock), observed.older.as_deref())
-                    .is_none();
-            may_install
-                && observed.lock.spec.waits_for(&object.spec)
-                && lock_state.is_missed_by(fence.as_ref())
-        }
-        _ => false,
+    let is_behind = |entry: &&BoundaryEntry| {
+        let fence =
+            activatable(observed, entry).and_then(|boundary| boundary.status.as_ref()?.fence.as_ref());
+        fence.is_some_and(|fence| lock_state.is_missed_by(Some(&(fence.epoch, fence.holder.clone()))))
     };
     observed
         .boundaries

@@ -11,7 +11,7 @@ use kube::ResourceExt;
 
 use super::{
     activations::{activations, blocks_grant, fences_to_raise, pod_requirements},
-    enrolment,
+    closing, enrolment,
     events::{EventDraft, NewTerm, lock_events},
     observed::{BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder, lease},
     taken::external_owner,
@@ -79,7 +79,7 @@ pub enum RequiredRead {
 
 /// Evaluates one lock and computes its next status and follow-up actions.
 pub fn decide(observed: &LockSnapshot) -> LockDecision {
-    decide_extended(observed, false).decision
+    decide_extended(observed, false, None).decision
 }
 
 /// A decision, and the status fields that [`FencedLockStatus`] lacks.
@@ -89,14 +89,19 @@ pub(crate) struct ExtendedDecision {
 }
 
 /// Like [`decide`]. `has_lapsed` means that the Lease was not renewed for longer than it lasts.
-pub(crate) fn decide_extended(observed: &LockSnapshot, has_lapsed: bool) -> ExtendedDecision {
+/// `last_renewal` is that of the recorded grant's term, if the term was seen to end.
+pub(crate) fn decide_extended(
+    observed: &LockSnapshot,
+    has_lapsed: bool,
+    last_renewal: Option<Timestamp>,
+) -> ExtendedDecision {
     let before = observed.lock.status.clone().unwrap_or_default();
     let now = Time(truncate_to_seconds(observed.now));
 
-    let mut epochs = plan_epochs(observed, &before, &now);
+    let mut epochs = plan_epochs(observed, &before, last_renewal, &now);
     // Taken before the grant becomes active: the boundaries' evidence may not show the new fence yet.
     let lock_state = LockState::of(epochs.decision.recorded(), epochs.decision.epoch);
-    let activations = plan_activations(observed, &before, &epochs.decision, &now);
+    let activations = plan_activations(observed, &epochs);
     if activations.is_complete() {
         epochs.mark_active(&now);
     }
@@ -106,13 +111,20 @@ pub(crate) fn decide_extended(observed: &LockSnapshot, has_lapsed: bool) -> Exte
     let new_term = new_term(observed, &epochs.decision);
     let mut announcements = lock_events(&before, &status, &assessment.owner, new_term.as_ref());
     announcements.extend(future_renew_time_warning(observed, &epochs.decision));
+    let mut activate: Vec<_> =
+        activations.to_attempt(observed).chain(fences_to_raise(observed, &lock_state)).collect();
+    for name in closing::fences_to_close(observed, &status) {
+        if !activate.contains(&name) {
+            activate.push(name);
+        }
+    }
     let mut additions = LockAdditions::default();
     if assessment.evaluation.verdict >= Verdict::RiskAccepted {
         additions.status.valid_until = assessment.evaluation.until.map(|at| Time(truncate_to_seconds(at)));
     }
     let decision = LockDecision {
         announcements,
-        activate: activations.to_attempt(observed).chain(fences_to_raise(observed, &lock_state)).collect(),
+        activate,
         until: [assessment.evaluation.until, assessment.fencing.until, stalls_at, assessment.ownership.until]
             .into_iter()
             .flatten()
@@ -131,6 +143,7 @@ struct EpochPlan {
     /// The owner of a lock outside Kubernetes, which gets no grants.
     external: Option<ExternalOwnership>,
     reserve: Option<Reservation>,
+    recent_owners: Vec<RecentOwner>,
     changes: Changes,
     /// Whether the fence that prevents minting is still being read.
     is_reading_fence: bool,
@@ -143,7 +156,12 @@ impl EpochPlan {
     }
 }
 
-fn plan_epochs(observed: &LockSnapshot, before: &FencedLockStatus, now: &Time) -> EpochPlan {
+fn plan_epochs(
+    observed: &LockSnapshot,
+    before: &FencedLockStatus,
+    last_renewal: Option<Timestamp>,
+    now: &Time,
+) -> EpochPlan {
     let uid = observed.lock.uid().unwrap_or_default();
     let retired = retired_fences(observed, before);
     let settled = observed.fences.iter().filter(|fence| !is_unfinished_activation(observed, before, fence));
@@ -154,6 +172,10 @@ fn plan_epochs(observed: &LockSnapshot, before: &FencedLockStatus, now: &Time) -
     let mut decision = grant::decide(&input, now);
     if let Some(grant) = decision.grant.as_mut().filter(|grant| grant.term.pod_uid.is_none()) {
         grant.term.pod_uid = late_pod_uid(observed, grant);
+    }
+    let recent_owners = recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
+    if closing::needs_epoch(observed, &decision, &recent_owners) {
+        decision.add_closing_epoch(&input);
     }
     let any = decision.changes(&input) || !retired.is_empty();
     let mints = decision.epoch != before.epoch;
@@ -174,6 +196,7 @@ fn plan_epochs(observed: &LockSnapshot, before: &FencedLockStatus, now: &Time) -
         decision,
         external,
         reserve,
+        recent_owners,
     }
 }
 
@@ -204,7 +227,6 @@ struct ActivationPlan<'a> {
     blocking: Vec<(String, ActivationState)>,
     /// The error, if boundaries that could block the grant could not be listed.
     list_error: Option<&'a str>,
-    recent_owners: Vec<RecentOwner>,
 }
 
 impl ActivationPlan<'_> {
@@ -224,14 +246,8 @@ impl ActivationPlan<'_> {
     }
 }
 
-fn plan_activations<'a>(
-    observed: &'a LockSnapshot,
-    before: &FencedLockStatus,
-    epochs: &grant::GrantDecision,
-    now: &Time,
-) -> ActivationPlan<'a> {
-    let recent_owners = recent_owners(observed, before, epochs.grant.as_ref(), now);
-    let all = activations(observed, epochs, &recent_owners);
+fn plan_activations<'a>(observed: &'a LockSnapshot, epochs: &EpochPlan) -> ActivationPlan<'a> {
+    let all = activations(observed, &epochs.decision, &epochs.recent_owners);
     let is_blocking =
         |name: &str| observed.boundaries.iter().any(|b| b.name == name && blocks_grant(observed, b));
     let is_critical = observed.lock.spec.class == LockClass::CorrectnessCritical;
@@ -239,7 +255,6 @@ fn plan_activations<'a>(
         blocking: all.iter().filter(|(name, _)| is_blocking(name)).cloned().collect(),
         list_error: observed.boundaries_unread.as_deref().filter(|_| is_critical),
         all,
-        recent_owners,
     }
 }
 
@@ -339,7 +354,7 @@ fn next_status(
         grant: decision.grant.clone(),
         revoked: decision.revoked.clone(),
         owner: ownership.status.clone(),
-        recent_owners: activations.recent_owners.clone(),
+        recent_owners: epochs.recent_owners.clone(),
         terms: before.terms.clone(),
         boundary_summary: summary(spec.class, evaluation.summary),
         boundaries: boundary_statuses(observed, boundaries, &activations.all, owner_epoch, before),
@@ -670,11 +685,15 @@ fn recent_owners(
     observed: &LockSnapshot,
     before: &FencedLockStatus,
     grant: Option<&Grant>,
+    last_renewal: Option<Timestamp>,
     now: &Time,
 ) -> Vec<RecentOwner> {
     let last = before.grant.as_ref().filter(|last| grant.is_none_or(|grant| grant.epoch != last.epoch));
     let recent = match last {
-        Some(last) => recent::record_ended_grant(&before.recent_owners, last, observed.living.as_ref(), now),
+        Some(last) => {
+            let end = recent::term_end(last, lease(observed), last_renewal, now);
+            recent::record_ended_grant(&before.recent_owners, last, observed.living.as_ref(), &end)
+        }
         None => before.recent_owners.clone(),
     };
     match (grant, observed.pod.view()) {

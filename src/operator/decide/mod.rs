@@ -2,6 +2,7 @@
 
 pub(crate) mod activations;
 pub(crate) mod boundary;
+pub(crate) mod closing;
 pub mod enrolment;
 pub mod events;
 pub(crate) mod installation;

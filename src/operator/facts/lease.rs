@@ -1,6 +1,6 @@
 //! Reads a lock's Lease from the cache or the API server.
 
-use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::Api;
 
 use crate::{
@@ -11,9 +11,9 @@ use crate::{
     audit::inventory::leases::NODE_LEASES,
     epoch::{grant::LeaseRead, term::LeaseView},
     operator::{
-        decide::Freshness,
+        decide::{Freshness, LockSnapshot},
         error::{ApiRequest, Error, is_not_found},
-        objects::key::Key,
+        objects::key::{Key, key_of},
         shard::Shard,
         state::{
             followed::{Lookup, to_lookup},
@@ -29,6 +29,14 @@ pub(crate) fn is_taken_over(shard: &Shard, key: &Key, lock: &FencedLock) -> bool
         return false;
     };
     matches!(lease.holder, Ok(Some(holder)) if holder != grant.holder)
+}
+
+/// The last renewal by the holder of the recorded grant, if the watch saw it lose the Lease.
+pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Timestamp> {
+    let LeaseRead::Found(lease) = &observed.lease else { return None };
+    let lock = &*observed.lock;
+    let key = key_of(lock).sibling(&lock.spec.coordinator.lease.as_ref()?.name);
+    shard.renewals.last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
 }
 
 pub(super) async fn read_lease(

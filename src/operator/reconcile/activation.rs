@@ -7,10 +7,10 @@ use std::{
 
 use crate::{
     api::{BoundaryVerdict, FencedLock, WriteBoundary, conditions::reason},
-    boundary::{self, Handover, Owner, fence::owner_to_admit},
+    boundary::{self, Handover, Owner},
     epoch::grant::GrantOutcome,
     operator::{
-        decide::{BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence},
+        decide::{BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence, closing::owner_at},
         facts::fences::{waker, with_timeout},
         objects::key::{key_of, spec_version},
         shard::{Shard, activation_id},
@@ -27,13 +27,13 @@ pub(crate) fn retry_after(
     observed: &LockSnapshot,
     decision: &LockDecision,
 ) -> Option<Duration> {
-    let owner = owner_to_admit(&decision.status);
     let waits = observed.boundaries.iter().filter_map(|entry| {
         let BoundaryEntryState::Present { object, .. } = &entry.state else { return None };
         let key = key_of(&**object);
-        let activation = owner.as_ref().filter(|_| decision.activate.contains(&entry.name));
+        let activation =
+            owner_at(observed, &decision.status, entry).filter(|_| decision.activate.contains(&entry.name));
         let activation = activation
-            .and_then(|owner| shard.activations.peek(&key, &activation_id(owner, object))?.retry_after());
+            .and_then(|owner| shard.activations.peek(&key, &activation_id(&owner, object))?.retry_after());
         let has_failed = matches!(observed.unreadable_fences.get(&entry.name), Some(UnreadFence::Failed(_)));
         let is_wanted = has_failed && matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. });
         let read = shard

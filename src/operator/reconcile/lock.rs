@@ -12,8 +12,8 @@ use serde_json::json;
 
 use super::activation;
 use crate::{
-    api::{Fenced, FencedLock, FencedLockStatus, Verdict, conditions::reason},
-    boundary::fence::owner_to_admit,
+    api::{Fenced, FencedLock, Verdict, conditions::reason},
+    boundary::fence,
     epoch::{
         grant::{GrantOutcome, LeaseRead},
         mint::ReservationError,
@@ -21,7 +21,7 @@ use crate::{
     operator::{
         decide::{
             BoundaryEntryState, ExtendedDecision, Freshness, LockDecision, LockSnapshot, RequiredRead,
-            UnreadFence, decide_extended, events, holder,
+            UnreadFence, closing::owner_at, decide_extended, events, holder,
         },
         error::Error,
         facts::{self, lock::fresh_lock},
@@ -124,7 +124,11 @@ async fn reconcile_lock(
 }
 
 fn decide(shard: &Shard, key: &Key, observed: &LockSnapshot) -> ExtendedDecision {
-    decide_extended(observed, shard.leases.has_lapsed(key, Instant::now()))
+    decide_extended(
+        observed,
+        shard.leases.has_lapsed(key, Instant::now()),
+        facts::lease::last_renewal(shard, observed),
+    )
 }
 
 /// The result of applying a decision.
@@ -217,12 +221,14 @@ fn activate(
     observed: &LockSnapshot,
     decision: &LockDecision,
 ) -> bool {
-    let Some(owner) = recorded.status.as_ref().and_then(owner_to_admit) else { return false };
-    // A vacant lock has no grant that waits for the result.
-    let is_owned = recorded.status.as_ref().and_then(FencedLockStatus::recorded).is_some();
+    let Some(status) = &recorded.status else { return false };
     let mut ended = false;
     for entry in observed.boundaries.iter().filter(|b| decision.activate.contains(&b.name)) {
-        if let BoundaryEntryState::Present { object, .. } = &entry.state {
+        if let BoundaryEntryState::Present { object, .. } = &entry.state
+            && let Some(owner) = owner_at(observed, status, entry)
+        {
+            // No grant waits for a fence that is only closed.
+            let is_owned = fence::owner(status).as_ref() == Some(&owner);
             let known = observed.activations.get(&entry.name);
             let progress = activation::activate(shard, recorded, object, &owner);
             ended |= is_owned && matches!(progress, Some(Progress::Done(_))) && known.is_none();

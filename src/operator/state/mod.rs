@@ -15,6 +15,7 @@ mod observed_writes;
 pub(crate) mod proof_record;
 pub(crate) mod proofs;
 mod reachability;
+pub(crate) mod renewals;
 mod schedule;
 pub(crate) mod schema_errors;
 pub(crate) mod shared_reads;

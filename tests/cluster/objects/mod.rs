@@ -535,14 +535,13 @@ async fn reacquiring_process_waits_until_it_restarts() {
         [2, 3],
         "the process of epoch 1 has exited"
     );
+    // The guard admits a write that changes nothing, so each one differs.
+    let write = async || a.merge(&web, data(&Timestamp::now().to_string())).await.status;
+    eventually("the former owner to be refused", async || write().await == 403).await;
     let refused = b.merge(&web, data("late")).await;
-    assert!(
-        refused.status == 403
-            && refused.message.contains("epoch 3 of write boundary objects belongs to worker-a"),
-        "{refused:?}"
-    );
+    assert!(refused.status == 403 && refused.message.contains("epoch 4 "), "{refused:?}");
     objects.mark_started("worker-b", Timestamp::now() + SignedDuration::from_secs(2));
-    objects.lab.until_active("a", 4, "worker-b").await;
+    objects.lab.until_active("a", 5, "worker-b").await;
     assert_eq!(b.merge(&web, data("b again")).await.status, 200);
     assert_eq!(a.merge(&web, data("late")).await.status, 403);
 }

@@ -19,6 +19,7 @@ use crate::{
     },
 };
 
+mod closing;
 mod keys;
 mod service_account;
 

@@ -1,0 +1,98 @@
+//! Closes fences on a former owner whose successor cannot be admitted (docs/design.md, Grants).
+//!
+//! A fence never changes its holder within an epoch. So closing needs an epoch of its own, above the former
+//! owner's and below the successor's.
+
+use super::{
+    activations::{activatable, held_back},
+    observed::{BoundaryEntry, LockSnapshot, UnreadFence, holder},
+};
+use crate::{
+    api::{BoundaryType, Fence, FencedLockStatus},
+    boundary::{Owner, fence::owner_to_admit, redis},
+    epoch::{
+        Epoch,
+        grant::{GrantDecision, GrantOutcome},
+        recent::RecentOwner,
+        recorded::{Grant, GrantState},
+    },
+    verdict::conditions::ActivationState,
+};
+
+/// The fence of an enforcing boundary, if it admits a holder.
+fn open_fence<'a>(observed: &LockSnapshot, entry: &'a BoundaryEntry) -> Option<&'a Fence> {
+    let boundary = activatable(observed, entry).filter(|boundary| !boundary.spec.observes())?;
+    boundary.status.as_ref()?.fence.as_ref().filter(|fence| !fence.holder.is_empty())
+}
+
+/// The open fence of a boundary that cannot admit the grant's holder.
+fn blocked_fence<'a>(
+    observed: &LockSnapshot,
+    entry: &'a BoundaryEntry,
+    grant: &Grant,
+    recent: &[RecentOwner],
+) -> Option<&'a Fence> {
+    // The boundary's status may not show a finished activation yet.
+    let recorded = observed.lock.status.as_ref().and_then(|status| status.epoch);
+    let is_admitted = recorded == Some(grant.epoch)
+        && observed.activations.get(&entry.name) == Some(&ActivationState::Done);
+    let lacks_password =
+        entry.spec()?.type_ == BoundaryType::Redis && redis::password_hash(grant.holder.as_str()).is_none();
+    open_fence(observed, entry)
+        .filter(|_| !is_admitted && (lacks_password || held_back(entry, observed, grant, recent).is_some()))
+}
+
+/// Whether a fence must be closed on a former owner, and no epoch is left to close it with.
+pub(super) fn needs_epoch(observed: &LockSnapshot, epochs: &GrantDecision, recent: &[RecentOwner]) -> bool {
+    let is_former = |fence: &Fence| holder(&observed.lease).is_none_or(|new| new.as_str() != fence.holder);
+    let boundaries = observed.boundaries.iter();
+    if let Some(grant) = &epochs.grant {
+        // A worker may already use the epoch of an active grant.
+        return grant.state == GrantState::Pending
+            && epochs.standing == GrantOutcome::Granted
+            && boundaries
+                .filter_map(|entry| blocked_fence(observed, entry, grant, recent))
+                .any(|fence| is_former(fence) && fence.epoch.get() + 1 == grant.epoch.get());
+    }
+    let gets_no_grant = match &epochs.standing {
+        GrantOutcome::HolderUnusable(_) | GrantOutcome::NotMinted(_) => true,
+        GrantOutcome::FenceUnreadable { boundary, .. } => {
+            observed.unreadable_fences.get(boundary) != Some(&UnreadFence::UnderWay)
+        }
+        _ => false,
+    };
+    gets_no_grant
+        && epochs.revoked.is_none()
+        && boundaries
+            .filter(|entry| !observed.unreadable_fences.contains_key(&entry.name))
+            .filter_map(|entry| open_fence(observed, entry))
+            .any(|fence| is_former(fence) && Some(fence.epoch) == epochs.epoch)
+}
+
+/// The epoch without a holder that closes a boundary while it cannot admit the grant's holder.
+fn closing_owner(observed: &LockSnapshot, status: &FencedLockStatus, entry: &BoundaryEntry) -> Option<Owner> {
+    let grant = status.grant.as_ref()?;
+    let fence = blocked_fence(observed, entry, grant, &status.recent_owners)?;
+    Epoch::new(grant.epoch.get() - 1).ok().filter(|epoch| *epoch > fence.epoch).map(Owner::nobody)
+}
+
+/// The boundaries that still admit a former owner, and cannot admit the holder of the grant in `status`.
+pub(super) fn fences_to_close<'a>(
+    observed: &'a LockSnapshot,
+    status: &'a FencedLockStatus,
+) -> impl Iterator<Item = String> + 'a {
+    let entries = observed.boundaries.iter();
+    entries.filter(|entry| closing_owner(observed, status, entry).is_some()).map(|entry| entry.name.clone())
+}
+
+/// The owner to activate at a boundary under a stored status. `None` while the boundary holds the grant back
+/// and has nothing to close.
+pub(crate) fn owner_at(
+    observed: &LockSnapshot,
+    status: &FencedLockStatus,
+    entry: &BoundaryEntry,
+) -> Option<Owner> {
+    let is_held_back = |grant| held_back(entry, observed, grant, &status.recent_owners).is_some();
+    closing_owner(observed, status, entry)
+        .or_else(|| owner_to_admit(status).filter(|_| !status.grant.as_ref().is_some_and(is_held_back)))
+}

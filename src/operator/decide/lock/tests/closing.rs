@@ -1,0 +1,89 @@
+//! Closing fences on a former owner whose successor cannot be admitted.
+
+use super::*;
+use crate::{boundary::Owner, operator::decide::closing::owner_at};
+
+/// The boundary with a status that shows this fence.
+fn fenced(mut entry: BoundaryEntry, epoch: u64, holder: &str) -> BoundaryEntry {
+    let BoundaryEntryState::Present { object, .. } = &mut entry.state else { unreachable!() };
+    let status = json!({"fence": {"epoch": epoch, "holder": holder}});
+    Arc::make_mut(object).status = Some(serde_json::from_value(status).unwrap());
+    entry
+}
+
+/// A lock that `x` owned at this boundary under epoch 1, and whose Lease has changed since.
+fn taken_over(boundary: BoundaryEntry, lease: LeaseRead) -> LockSnapshot {
+    let reservation = Ok(Some(Reservation { last: 1000, uid: "l".into() }));
+    let boundaries = vec![fenced(boundary, 1, "x")];
+    LockSnapshot { boundaries, lease, reservation, activations: BTreeMap::new(), ..active() }
+}
+
+/// The next epoch, and the owner that is activated at the first boundary. Deciding again changes neither.
+fn outcome(observed: &LockSnapshot) -> (u64, Option<Owner>) {
+    let decision = decide(observed);
+    let again = decide(&recorded(observed.clone(), &decision));
+    assert_eq!((again.status.epoch, &again.activate), (decision.status.epoch, &decision.activate));
+    let entry = &observed.boundaries[0];
+    let owner =
+        owner_at(observed, &decision.status, entry).filter(|_| decision.activate.contains(&entry.name));
+    (decision.status.epoch.unwrap().get(), owner)
+}
+
+fn closed_at(epoch: u64) -> Option<Owner> {
+    Epoch::new(epoch).ok().map(Owner::nobody)
+}
+
+#[test]
+fn a_held_back_grant_leaves_an_epoch_to_close_the_fence() {
+    let mut observed = taken_over(objects("NewProcess"), lease("y", 1));
+    assert_eq!(outcome(&observed), (3, closed_at(2)));
+    observed = recorded(observed.clone(), &decide(&observed));
+    observed.boundaries = vec![fenced(objects("NewProcess"), 2, "")];
+    assert_eq!(outcome(&observed), (3, None));
+    observed.pod = pod("y", 1);
+    assert_eq!(outcome(&observed).1.unwrap().holder(), "y");
+}
+
+/// As after an upgrade, or if the boundary's status was late.
+#[test]
+fn a_pending_grant_moves_to_a_later_epoch_without_becoming_a_former_owner() {
+    let observed = LockSnapshot { pod: pod("y", 1), ..taken_over(objects("NewProcess"), lease("y", 1)) };
+    let mut observed = recorded(observed.clone(), &decide(&observed));
+    let status = Arc::make_mut(&mut observed.lock).status.as_mut().unwrap();
+    let earlier = json!({"podUid": "y", "epoch": 7, "until": at(5)});
+    status.recent_owners = vec![serde_json::from_value(earlier).unwrap()];
+    let recent = status.recent_owners.clone();
+    assert_eq!(outcome(&observed), (3, closed_at(2)));
+    let decision = decide(&observed);
+    assert_eq!((decision.status.recent_owners, decision.grant.rolled_back), (recent, false));
+}
+
+#[test]
+fn a_redis_fence_is_closed_for_a_holder_without_a_password_hash() {
+    let mut redis = guard("Enforce");
+    let BoundaryEntryState::Present { object, .. } = &mut redis.state else { unreachable!() };
+    Arc::make_mut(object).spec.type_ = crate::api::BoundaryType::Redis;
+    assert_eq!(outcome(&taken_over(redis.clone(), lease("y", 1))), (3, closed_at(2)));
+    assert_eq!(outcome(&taken_over(redis, lease(&format!("y_{}", "a".repeat(64)), 1))).0, 2);
+}
+
+#[test]
+fn a_takeover_without_a_grant_closes_enforcing_fences() {
+    let unusable = || lease("y\n", 1);
+    assert_eq!(outcome(&taken_over(guard("Enforce"), unusable())), (2, closed_at(2)));
+    assert_eq!(outcome(&taken_over(guard("Observe"), unusable())), (1, None));
+    assert_eq!(outcome(&taken_over(guard("Enforce"), LeaseRead::Missing)), (1, None), "no takeover");
+
+    let mut observed = taken_over(guard("Enforce"), lease("y", 1));
+    observed.boundaries.push(proven("other"));
+    for (name, unread, expected) in [
+        ("other", UnreadFence::Failed("down".into()), (2, closed_at(2))),
+        ("other", UnreadFence::UnderWay, (1, None)),
+        ("db", UnreadFence::Failed("down".into()), (1, None)),
+    ] {
+        let unreadable_fences = [(name.to_owned(), unread)].into();
+        assert_eq!(outcome(&LockSnapshot { unreadable_fences, ..observed.clone() }), expected, "{name}");
+    }
+    observed.fences = vec![TrustedFence { boundary: "other".into(), epoch: 1 << 40, holder: String::new() }];
+    assert_eq!(outcome(&observed), (2, closed_at(2)), "an implausible fence");
+}
