@@ -7,12 +7,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, Client, ResourceExt, api::ObjectMeta};
+use k8s_openapi::{
+    api::core::v1::Pod, apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+};
+use kube::{Api, Client, CustomResourceExt, ResourceExt, api::ObjectMeta};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{
+    crash::AdmittedTerm,
     eligibility::{self, Obstacle},
     enrolment::{self, Enrolment},
     pods,
@@ -174,12 +177,26 @@ impl AccountGuard {
         Ok(Some(GuardObjects { account, role, installation }))
     }
 
+    async fn lock(&self) -> Result<Option<FencedLock>, BackendError> {
+        let api = Api::<FencedLock>::namespaced(self.client.clone(), &self.boundary.namespace);
+        api.get_opt(&self.boundary.lock).await.map_err(|error| api_error("reading the lock", &error))
+    }
+
     /// Reads the lock's status without a cache. It is empty if the lock does not exist.
     pub(super) async fn lock_status(&self) -> Result<FencedLockStatus, BackendError> {
-        let api = Api::<FencedLock>::namespaced(self.client.clone(), &self.boundary.namespace);
-        let lock =
-            api.get_opt(&self.boundary.lock).await.map_err(|error| api_error("reading the lock", &error))?;
-        Ok(lock.and_then(|lock| lock.status).unwrap_or_default())
+        Ok(self.lock().await?.and_then(|lock| lock.status).unwrap_or_default())
+    }
+
+    /// Stores a fence together with the term that it admits, if a crash of that owner can end a drain.
+    pub(super) async fn store(&self, role: &mut FenceRole, fence: &AccountFence) -> Result<(), RoleError> {
+        let names_process = fence.latest().holder.is_some_and(|holder| holder.process().is_some());
+        let is_stored = role.term().is_some_and(|term| term.is_last_activation_of(fence));
+        if names_process && !is_stored && fence.admitted_pod().is_some() {
+            // Without the term, the next drain only takes its full time.
+            let lock = self.lock().await.ok().flatten();
+            role.stage_term(lock.and_then(|lock| AdmittedTerm::of(lock, fence)));
+        }
+        role.store(fence).await
     }
 
     pub(super) fn not_enrolled(&self, pod_namespace: &str) -> Obstacle {
@@ -233,7 +250,7 @@ impl AccountGuard {
         if !guard.role.is_intact() || guard.role.fence().map(|stored| stored.epoch) < self.recorded_epoch {
             fence.unsettle(&event_id);
         }
-        guard.role.store(fence).await
+        self.store(&mut guard.role, fence).await
     }
 }
 
@@ -245,8 +262,26 @@ pub(super) async fn live_metadata(
     let api = Api::<WriteBoundary>::namespaced(client.clone(), &boundary.namespace);
     match api.get_metadata(&boundary.name).await {
         Ok(live) => Ok(Some(live.metadata).filter(|live| live.uid == boundary.uid)),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+        Err(kube::Error::Api(status)) if status.code == 404 => {
+            // A 404 that names no object only shows that this server does not serve the kind.
+            if status.details.as_ref().is_none_or(|details| details.name != boundary.name) {
+                ensure_crd_is_deleted(client).await?;
+            }
+            Ok(None)
+        }
         Err(error) => Err(api_error("reading the WriteBoundary", &error)),
+    }
+}
+
+async fn ensure_crd_is_deleted(client: &Client) -> Result<(), BackendError> {
+    let name = WriteBoundary::crd_name();
+    let crd = Api::<CustomResourceDefinition>::all(client.clone()).get_metadata_opt(name).await;
+    match crd.map_err(|error| api_error(format_args!("reading CustomResourceDefinition {name}"), &error))? {
+        None => Ok(()),
+        Some(_) => Err(BackendError::Unreachable(format!(
+            "CustomResourceDefinition {name} exists, but the API server does not serve this version of it: \
+             apply the output of `fencedlock crds`"
+        ))),
     }
 }
 

@@ -138,8 +138,8 @@ impl AccountGuard {
         }
         self.apply(guard, &mut fence).await?;
         let owner = request.owner.as_ref();
-        let has_other_pod =
-            owner.is_some_and(|owner| owner.epoch == fence.epoch && owner.pod_uid != fence.pod);
+        let has_other_pod = fence.drain.is_none()
+            && owner.is_some_and(|owner| owner.epoch == fence.epoch && owner.pod_uid != fence.pod);
         Ok((!has_other_pod).then_some(fence))
     }
 

@@ -3,7 +3,11 @@
 
 use std::time::Duration;
 
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::{
+    api::{coordination::v1::Lease, core::v1::Pod},
+    jiff::{SignedDuration, Timestamp},
+};
+use kube::Api;
 use tokio::time::timeout;
 
 use super::{
@@ -15,7 +19,7 @@ use super::{
     state::{AccountFence, Drain},
 };
 use crate::{
-    api::{GuardMode, InFlight, conditions::reason},
+    api::{GuardMode, InFlight, LenientLease, conditions::reason},
     boundary::{
         backend::Handover,
         error::BackendError,
@@ -62,7 +66,11 @@ impl AccountGuard {
         if let Err(current) = fence.advance(owner, &event_id()?, Timestamp::now()) {
             return Ok(Handover::Finished(Activation::Superseded(current)));
         }
-        if let Some((reason, message)) = self.obstacle(&guard, &before, owner).await? {
+        let obstacle = self.obstacle(&guard, &before, owner).await;
+        if before.enforces() && !matches!(obstacle, Ok(None)) {
+            self.close_without_successor(&mut guard, before.clone(), owner).await?;
+        }
+        if let Some((reason, message)) = obstacle? {
             return Ok(Handover::HeldBack(reason, message));
         }
         self.apply(&mut guard, &mut fence).await?;
@@ -76,7 +84,7 @@ impl AccountGuard {
                 Closure::Draining { elapsed, skipped } => (elapsed, skipped),
                 Closure::Blocked(failure) => return Ok(blocked(&failure)),
             };
-            if !self.is_drained(&guard, &drain, elapsed).await? {
+            if elapsed < self.drain_time() && !self.has_ended_early(&guard, &fence, &drain).await? {
                 return Ok(Handover::Draining(self.drain_message()));
             }
             match skipped {
@@ -91,7 +99,7 @@ impl AccountGuard {
                 None => {}
             }
             fence.drain = None;
-            guard.role.store(&fence).await?;
+            self.store(&mut guard.role, &fence).await?;
         }
         // A server that misses the opening only refuses the new owner, so an unreachable one does not block.
         if fence.enforces()
@@ -129,6 +137,27 @@ impl AccountGuard {
             None if !before.enforces() => self.shared_account(&guard.account, &pods).await,
             obstacle => Ok(obstacle),
         }
+    }
+
+    /// Closes the fence on the former owner and starts its drain, although `owner` cannot be admitted. The
+    /// drain stays in the Role until an owner can be, so no status shows this epoch as activated.
+    async fn close_without_successor(
+        &self,
+        guard: &mut GuardObjects,
+        mut fence: AccountFence,
+        owner: &Owner,
+    ) -> Result<(), RoleError> {
+        let without_pod = Owner { pod_uid: None, ..owner.clone() };
+        if fence.pod.is_some()
+            && owner.epoch > fence.epoch
+            && fence.advance(&without_pod, &event_id()?, Timestamp::now()).is_ok()
+        {
+            self.apply(guard, &mut fence).await?;
+        }
+        if let Some(drain) = &fence.drain {
+            self.confirm_closure(guard, &fence, drain).await?;
+        }
+        Ok(())
     }
 
     async fn confirm(&self, guard: &GuardObjects, fence: &AccountFence) -> Result<Confirmation, RoleError> {
@@ -189,21 +218,34 @@ impl AccountGuard {
         }
     }
 
-    async fn is_drained(
+    /// Whether no process is left whose requests the drain waits for.
+    async fn has_ended_early(
         &self,
         guard: &GuardObjects,
+        fence: &AccountFence,
         drain: &Drain,
-        elapsed: Duration,
     ) -> Result<bool, BackendError> {
-        if elapsed >= self.drain_time() {
-            return Ok(true);
-        }
         if self.spec.in_flight == InFlight::FullDrain {
             return Ok(false);
         }
-        for pod in pods::list(&self.client, &guard.account).await? {
-            self.shared.record_pod(&pod);
+        let pods = pods::list(&self.client, &guard.account).await?;
+        for pod in &pods {
+            self.shared.record_pod(pod);
         }
-        Ok(drain.pods.iter().all(|uid| self.shared.has_terminated(uid)))
+        if drain.pods.iter().all(|uid| self.shared.has_terminated(uid)) {
+            return Ok(true);
+        }
+        // A server that has not confirmed may go on admitting the restarted container.
+        let is_confirmed = self.shared.elapsed(&drain.id, Milestone::Confirmed).is_some();
+        Ok(is_confirmed && self.follows_crash(guard, fence, &pods).await)
+    }
+
+    /// Whether the former owner has crashed, and no later process of its pod has led.
+    async fn follows_crash(&self, guard: &GuardObjects, fence: &AccountFence, pods: &[Pod]) -> bool {
+        let term = guard.role.term().filter(|term| term.has_crashed(fence, pods, &self.spec.containers));
+        let Some(term) = term else { return false };
+        let leases = Api::<LenientLease>::namespaced(self.client.clone(), &self.boundary.namespace);
+        let lease = leases.get(&term.lease).await;
+        lease.is_ok_and(|lease| term.directly_precedes(fence, &Lease::from(lease).into()))
     }
 }

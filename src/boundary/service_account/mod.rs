@@ -7,6 +7,7 @@
 mod backend;
 mod bypass;
 mod context;
+mod crash;
 mod eligibility;
 mod enrolment;
 mod examine;

@@ -1,7 +1,7 @@
 //! The pods of an account, and the evidence that one has terminated or restarted.
 
 use k8s_openapi::{
-    api::core::v1::{ContainerStatus, Pod},
+    api::core::v1::{ContainerState, ContainerStateTerminated, ContainerStatus, Pod},
     jiff::{SignedDuration, Timestamp},
 };
 use kube::{Api, Client, api::ListParams};
@@ -43,16 +43,33 @@ pub(super) fn images(pods: &[Pod]) -> Vec<String> {
     images
 }
 
+/// A container's exit, unless the kubelet has only lost track of the container.
+fn exit(state: &ContainerState) -> Option<&ContainerStateTerminated> {
+    state.terminated.as_ref().filter(|exit| exit.reason.as_deref() != Some("ContainerStatusUnknown"))
+}
+
+/// Whether the kubelet reports an exit after `time`, by its node's clock, of every container that can hold
+/// the lock. No process that ran in them at that time is left.
+pub(super) fn has_exited_since(pod: &Pod, containers: &[String], time: Timestamp) -> bool {
+    let Some(status) = &pod.status else { return false };
+    let statuses = || status.container_statuses.iter().chain(&status.init_container_statuses).flatten();
+    let has_exited = |name: &str| {
+        statuses()
+            .filter(|container| container.name == name)
+            .flat_map(|container| container.state.iter().chain(&container.last_state))
+            .filter_map(|state| exit(state)?.finished_at.as_ref())
+            .any(|finished| finished.0 > time)
+    };
+    PodView::from(pod.clone()).holders(containers).all(|container| has_exited(&container.name))
+}
+
 /// Whether the kubelet reports that all of the pod's processes have ended permanently.
 ///
 /// The phase alone is not evidence, because the control plane sets it for pods of lost nodes. Nor are the
 /// containers alone, because one may have restarted since the kubelet's last report.
 pub(super) fn has_terminated(pod: &Pod) -> bool {
     let Some(status) = &pod.status else { return false };
-    let has_exited = |container: &ContainerStatus| {
-        let terminated = container.state.as_ref().and_then(|state| state.terminated.as_ref());
-        terminated.is_some_and(|state| state.reason.as_deref() != Some("ContainerStatusUnknown"))
-    };
+    let has_exited = |container: &ContainerStatus| container.state.as_ref().and_then(exit).is_some();
     let mut conditions = status.conditions.iter().flatten();
     let containers = status.container_statuses.as_deref().unwrap_or_default();
     matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"))
@@ -72,10 +89,10 @@ pub(super) fn is_obsolete(
     let Some(pod) = find(pods, &former.pod) else {
         return now.duration_since(former.since) > DELETED_POD_RETENTION;
     };
-    // A crashed leader usually restarts before its Lease expires. If the holder identity named the process,
-    // no container that started after the acquisition can have continued the term.
-    let term = recent.iter().find(|owner| owner.pod_uid == former.pod && owner.process.is_some());
-    let threshold = term.and_then(|owner| owner.acquired.as_ref()).map_or(former.since, |at| at.0);
+    // A crashed leader usually restarts before its Lease expires, and so before the fence moves.
+    let term = recent.iter().find(|owner| owner.pod_uid == former.pod);
+    let threshold =
+        term.map_or(former.since, |term| term.last_possible_start(term.process.is_some()).min(former.since));
     PodView::from(pod.clone())
         .holders(containers)
         .all(|container| matches!(container.life, RunState::Since(started) if started > threshold))
@@ -89,6 +106,32 @@ mod tests {
 
     fn containers(state: &Value) -> Value {
         json!([{"name": "app", "state": state}])
+    }
+
+    #[test]
+    fn every_container_that_can_hold_the_lock_must_have_exited_after_the_time() {
+        let time = "2026-01-01T00:00:10.5Z".parse().unwrap();
+        let exit = |second: u8, reason: &str| {
+            let finished = format!("2026-01-01T00:00:{second}Z");
+            json!({"terminated": {"exitCode": 1, "reason": reason, "finishedAt": finished}})
+        };
+        let running = json!({"running": {"startedAt": "2026-01-01T00:00:20Z"}});
+        let app = &["app".to_owned()][..];
+        for (state, last_state, named, expected) in [
+            (exit(11, "Error"), json!({}), app, true),
+            (running.clone(), exit(11, "Error"), app, true),
+            (json!({"waiting": {}}), exit(11, "OOMKilled"), app, true),
+            (exit(11, "Error"), json!({}), &[], false),
+            (exit(10, "Error"), json!({}), app, false),
+            (running.clone(), json!({}), app, false),
+            (running.clone(), exit(11, "ContainerStatusUnknown"), app, false),
+        ] {
+            let pod = json!({"spec": {"containers": [{"name": "app"}, {"name": "proxy"}]},
+                "status": {"containerStatuses": [{"name": "app", "state": state, "lastState": last_state},
+                    {"name": "proxy", "state": running}]}});
+            let found = has_exited_since(&serde_json::from_value(pod.clone()).unwrap(), named, time);
+            assert_eq!(found, expected, "{named:?} {pod}");
+        }
     }
 
     #[test]

@@ -9,13 +9,15 @@ use kube::{
     api::{ObjectMeta, PostParams},
 };
 
-use super::{enrolment::Enrolment, state::AccountFence};
+use super::{crash::AdmittedTerm, enrolment::Enrolment, state::AccountFence};
 use crate::{
     api::GROUP,
     boundary::{error::BackendError, kubernetes::api_servers::api_error},
 };
 
 const ANNOTATION: &str = "fencedlock.dev/fence";
+/// Separate from the fence, because earlier operators would take a new field there for an alteration.
+const TERM_ANNOTATION: &str = "fencedlock.dev/term";
 /// How often an operation starts over because another client changed the Role.
 const MAX_ATTEMPTS: usize = 6;
 
@@ -52,6 +54,8 @@ where
 pub(super) struct FenceRole {
     api: Api<Role>,
     object: Role,
+    /// The term to store with the next fence.
+    next_term: Option<AdmittedTerm>,
 }
 
 impl FenceRole {
@@ -75,7 +79,7 @@ impl FenceRole {
                 rules: None,
             }
         });
-        Ok(Self { api, object })
+        Ok(Self { api, object, next_term: None })
     }
 
     /// The resourceVersion, if the Role exists.
@@ -96,6 +100,16 @@ impl FenceRole {
         serde_json::from_str(self.object.annotations().get(ANNOTATION)?).ok()
     }
 
+    /// The stored term, which may be older than the fence's last activation.
+    pub(super) fn term(&self) -> Option<AdmittedTerm> {
+        serde_json::from_str(self.object.annotations().get(TERM_ANNOTATION)?).ok()
+    }
+
+    /// Makes the next [`Self::store`] replace the stored term, unless `term` is `None`.
+    pub(super) fn stage_term(&mut self, term: Option<AdmittedTerm>) {
+        self.next_term = term;
+    }
+
     /// Whether the Role exists and its rules match its annotation.
     pub(super) fn is_intact(&self) -> bool {
         self.fence().is_some_and(|fence| self.object.rules == Some(rules(fence.resource_names())))
@@ -109,6 +123,8 @@ impl FenceRole {
     pub(super) async fn store(&mut self, fence: &AccountFence) -> Result<(), RoleError> {
         let mut desired = Role { rules: Some(rules(fence.resource_names())), ..self.object.clone() };
         desired.annotations_mut().insert(ANNOTATION.to_owned(), fence.to_json());
+        let term = self.next_term.take().and_then(|term| serde_json::to_string(&term).ok());
+        desired.annotations_mut().extend(term.map(|term| (TERM_ANNOTATION.to_owned(), term)));
         self.write(desired).await
     }
 

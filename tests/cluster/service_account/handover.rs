@@ -3,11 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock::{
-    boundary::{Activation, Backends, ExamineRequest, Handover, Owner},
+    boundary::{Activation, Backends, BuiltInBackends, ExamineRequest, Handover, Owner},
     epoch::Epoch,
 };
 use k8s_openapi::jiff::Timestamp;
-use kube::api::Patch;
+use kube::{Client, api::Patch, client::Body};
 use serde_json::json;
 
 use super::{
@@ -171,6 +171,24 @@ async fn a_released_fence_keeps_its_epoch_and_stays_open() {
     fixture.until_admitted(&former).await;
     assert!(stalled.activate(&owner.owner(3)).await.unwrap_err().to_string().contains("deleted"));
     assert_eq!(stalled.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
+}
+
+/// An API server responds like this for a version of a CRD that it does not serve.
+#[tokio::test]
+async fn a_boundary_that_is_not_served_is_not_taken_for_deleted() {
+    let fixture = Fixture::new().await;
+    let (former, _) = fixture.after_takeover(json!({})).await;
+    let inner = fixture.operator_pod.client.clone();
+    let service = tower::service_fn(move |mut request: http::Request<Body>| {
+        let inner = inner.clone();
+        let uri = request.uri().to_string().replace("fencedlock.dev/v1alpha1", "fencedlock.dev/v0");
+        *request.uri_mut() = uri.parse().unwrap();
+        async move { inner.send(request).await }
+    });
+    let error = BuiltInBackends::new(Client::new(service, "default")).release_orphans().await.unwrap_err();
+    assert!(error.to_string().contains("does not serve"), "{error}");
+    assert_eq!(fixture.backends(ENDLESS).release_orphans().await, Ok(1));
+    assert!(!fixture.write(&former).await);
 }
 
 #[tokio::test]

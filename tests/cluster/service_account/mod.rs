@@ -11,4 +11,5 @@ mod operator;
 mod policy;
 mod proof;
 mod race;
+mod restarts;
 mod webhook;
