@@ -64,7 +64,11 @@ class Release:
     @property
     def is_oldest(self) -> bool:
         """Whether it predates Redis boundaries, URLs with several hosts, and operator replicas that agree without an election."""
-        return "Redis" not in (self.chart / "files/crds/fencedlock.dev_writeboundaries.yaml").read_text()
+        return not self.knows("Redis")
+
+    def knows(self, name: str) -> bool:
+        """Whether its CRD of WriteBoundary has this field or value."""
+        return name in (self.chart / "files/crds/fencedlock.dev_writeboundaries.yaml").read_text()
 
 
 class World:
@@ -117,7 +121,7 @@ class World:
         if self.mysql:
             self.mysql.begin(self.print(self.present, "guard", boundary(f"mysql-{MYSQL_LOCK}"), "--namespace", NAMESPACE, "--operator-role", "fencedlock"))
         self.declare()
-        if self.release is self.present:
+        if self.release.knows("harmlessWrites"):
             unguarded = [f"writes_{lock}" for lock in LOCKS if lock not in self.locks] + ([] if OPERATES in self.locks else [ledger.TABLE])
             self.declare_harmless("head_*", *unguarded)
         for keyed in self.keyed_locks.values():
