@@ -45,11 +45,10 @@ pub(super) async fn failover_limits(session: &Session) -> Result<Vec<NamedLimit>
 fn lagging_standby(names: &str, own_name: &str, receivers: &[ReplicationClient]) -> Option<String> {
     let has_state = |receiver: &&ReplicationClient, state: &str| receiver.sync.as_deref() == Some(state);
     let connected = receivers.iter().filter(|receiver| has_state(receiver, "quorum")).count();
-    let (needed, candidates) = quorum(names).map_or((0, connected), |(needed, listed)| {
-        let is_any = listed.iter().any(|name| name == "*");
-        let others = listed.iter().filter(|name| !name.eq_ignore_ascii_case(own_name)).count();
-        (needed, if is_any { connected } else { connected.max(others) })
-    });
+    let StandbyNames { is_quorum, needed, mut listed } = StandbyNames::parse(names).unwrap_or_default();
+    listed.retain(|name| !name.eq_ignore_ascii_case(own_name));
+    let is_any = listed.iter().any(|name| name == "*");
+    let candidates = if is_any { connected } else { connected.max(listed.len()) };
     let reason = |receiver: &ReplicationClient| {
         match receiver.sync.as_deref() {
         _ if receiver.is_unpromotable => None,
@@ -68,32 +67,52 @@ fn lagging_standby(names: &str, own_name: &str, receivers: &[ReplicationClient])
         ),
     }
     };
-    let (name, reason) =
-        receivers.iter().find_map(|receiver| reason(receiver).map(|reason| (&receiver.name, reason)))?;
+    // The next in line takes the place of a standby that has disconnected, and commits continue without it.
+    let replaced = || {
+        let is_connected =
+            |name: &str| receivers.iter().any(|receiver| receiver.name.eq_ignore_ascii_case(name));
+        let name = listed.iter().find(|name| *name != "*" && !is_connected(name))?;
+        (!is_quorum && listed.len() > needed).then(|| {
+            (name, "is disconnected, and no commit waits for it (synchronous_standby_names)".to_owned())
+        })
+    };
+    let lagging =
+        receivers.iter().find_map(|receiver| reason(receiver).map(|reason| (&receiver.name, reason)));
+    let (name, reason) = lagging.or_else(replaced)?;
     Some(format!("standby {name:?} {reason}, so it may lack the last activation when it is promoted"))
 }
 
-/// Parses `ANY n (name, …)` into the quorum size and the candidates. Returns `None` for other forms, where
-/// the server reports each required standby as `sync`.
-fn quorum(names: &str) -> Option<(usize, Vec<String>)> {
-    let (method, rest) = names.trim().split_once(char::is_whitespace)?;
-    let (number, list) = rest.split_once('(')?;
-    let list = list.trim_end().strip_suffix(')')?;
-    if !method.eq_ignore_ascii_case("any") {
-        return None;
-    }
-    // A name in quotes may hold commas, and a quote that is written twice.
-    let mut all = vec![String::new()];
-    let mut is_quoted = false;
-    for c in list.chars() {
-        match c {
-            '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => all.push(String::new()),
-            c if c.is_whitespace() && !is_quoted => {}
-            c => all.last_mut()?.push(c),
+/// The setting `synchronous_standby_names`.
+#[derive(Default)]
+struct StandbyNames {
+    /// Whether any of the listed standbys may confirm a commit, instead of the first that are connected.
+    is_quorum: bool,
+    /// The number of standbys that must confirm a commit.
+    needed: usize,
+    listed: Vec<String>,
+}
+
+impl StandbyNames {
+    /// Parses `ANY n (name, …)`, `[FIRST] n (name, …)` or `name, …`.
+    fn parse(names: &str) -> Option<Self> {
+        let (method, list) = match names.split_once('(').filter(|(method, _)| !method.contains('"')) {
+            Some((method, list)) => (method.to_ascii_lowercase(), list.trim_end().strip_suffix(')')?),
+            None => ("1".to_owned(), names),
+        };
+        // A name in quotes may hold commas, and a quote that is written twice.
+        let mut listed = vec![String::new()];
+        let mut is_quoted = false;
+        for c in list.chars() {
+            match c {
+                '"' => is_quoted = !is_quoted,
+                ',' if !is_quoted => listed.push(String::new()),
+                c if c.is_whitespace() && !is_quoted => {}
+                c => listed.last_mut()?.push(c),
+            }
         }
+        let needed = method.split_whitespace().next_back()?.parse().ok()?;
+        Some(Self { is_quorum: method.contains("any"), needed, listed })
     }
-    Some((number.trim().parse().ok()?, all))
 }
 
 #[cfg(test)]
@@ -121,6 +140,10 @@ mod tests {
                 Some("\"b\" is only next"),
             ),
             ("2 (a, b)", vec![standby("a", "sync"), standby("b", "sync")], None),
+            ("a, b", vec![standby("b", "sync")], Some("\"a\" is disconnected, and no commit")),
+            ("FIRST 1 (a, B)", vec![standby("a", "sync")], Some("\"B\" is disconnected")),
+            ("first 1 (own, A)", vec![standby("a", "sync")], None),
+            ("*", vec![standby("a", "sync")], None),
             ("ANY 1 (a)", vec![standby("a", "quorum")], None),
             ("any 2 (a, b)", vec![standby("a", "quorum"), standby("b", "quorum")], None),
             (
