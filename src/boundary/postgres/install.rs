@@ -132,18 +132,13 @@ pub(super) async fn install(
 pub(super) async fn attach_deferred(
     session: &mut Session,
     template: &GuardTemplate,
+    declaration: &Declaration,
     installed: &InstalledGuard,
 ) -> Result<(), InstallError> {
-    let deferred = installed.tables.iter().filter(|table| installed.is_deferred(table));
-    let deferred = deferred.map(|table| (table.oid, trigger_row(&template.layout, table), true));
-    let undeclared = installed
-        .undeclared
-        .iter()
-        .map(|oid| (*oid, format!("({oid}::oid, false, null::text, false)"), false));
-    let changes: Vec<_> = undeclared.chain(deferred).collect();
+    let deferred = oids(installed.tables.iter().filter(|table| installed.is_deferred(table)));
     let mut failures = Vec::new();
-    for (oid, row, is_declared) in changes {
-        failures.extend(attach_one(session, template, oid, &row, is_declared).await.err());
+    for &oid in installed.undeclared.iter().chain(&deferred) {
+        failures.extend(attach_one(session, template, declaration, oid).await.err());
         if failures.len() == MAX_FAILURES {
             break;
         }
@@ -154,20 +149,21 @@ pub(super) async fn attach_deferred(
 async fn attach_one(
     session: &mut Session,
     template: &GuardTemplate,
+    declaration: &Declaration,
     oid: Oid,
-    row: &str,
-    is_declared: bool,
 ) -> Result<(), InstallError> {
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = begin(session).await.map_err(sql)?;
     check_privileges(&transaction, &[oid]).await?;
-    change_locked(&transaction, template, &[oid], &template.attach(&format!("values {row}"))).await?;
+    change_locked(&transaction, template, &[oid], &template.attach_or_release(&oid_array(&[oid]))).await?;
     let record = format!(
-        "update {} set guarded = array_remove(guarded, $1) || array(select $1 where $2) where guard = $3",
+        "update {} set guarded = array_remove(guarded, $1) || array(select tgrelid from pg_trigger where \
+         tgrelid = $1 and tgname = $2 and tgenabled <> 'D') where guard = $3 and generation = $4",
         template.names.object("fence")
     );
-    let guard = template.expected_hash();
-    if transaction.execute(&record, &[&oid, &is_declared, &guard]).await.map_err(sql)? == 0 {
+    let (trigger, guard) = (template.names.trigger(), template.expected_hash());
+    let updated = transaction.execute(&record, &[&oid, &trigger, &guard, &declaration.generation]).await;
+    if updated.map_err(sql)? == 0 {
         return Err(BackendError::Refused("another declaration was installed meanwhile".to_owned()).into());
     }
     transaction.commit().await.map_err(sql)

@@ -107,11 +107,6 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
 /// last, because writers wait until the commit.
 fn for_tables(template: &GuardTemplate) -> [String; 2] {
     const OUTDATED: &str = "current_setting('fencedlock.outdated')::oid[]";
-    let guarded_tables = template.guarded_tables();
-    let rows = format!(
-        "select oid, g.oid is not null, g.key_column, coalesce(g.needs_key_check, false) from \
-         unnest({OUTDATED}) o(oid) left join ({guarded_tables}) g using (oid)"
-    );
     let values = [
         ("@generation@", MANUAL_GENERATION.to_string()),
         ("@hash@", escape_literal(&template.expected_hash())),
@@ -124,9 +119,9 @@ fn for_tables(template: &GuardTemplate) -> [String; 2] {
         ("@condition_hash@", escape_literal(&sha256(&template.body(CONDITION)))),
         ("@trigger_type@", BEFORE_EVERY_STATEMENT.to_string()),
         ("@undeclared_tables@", template.undeclared_tables("tables")),
-        ("@absent_tables@", template.fill(include_str!("queries/absent_tables.sql"), &[])),
-        ("@guarded_tables@", guarded_tables),
-        ("@attach@", template.attach(&rows)),
+        ("@absent_tables@", template.absent_tables()),
+        ("@guarded_tables@", template.guarded_tables()),
+        ("@attach@", template.attach_or_release(OUTDATED)),
         ("@switch_fences@", template.switch_fences()),
     ];
     [include_str!("sql/manual_plan.sql"), include_str!("sql/manual_tables.sql")]

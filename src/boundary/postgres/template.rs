@@ -372,6 +372,22 @@ impl GuardTemplate {
         self.fill(include_str!("queries/guarded_tables.sql"), &[])
     }
 
+    /// The query for the declared tables that do not exist.
+    pub(super) fn absent_tables(&self) -> String {
+        self.fill(include_str!("queries/absent_tables.sql"), &[])
+    }
+
+    /// Gives locked tables, an expression of type `oid[]`, their declared triggers, or releases them if they are not
+    /// declared.
+    pub(super) fn attach_or_release(&self, tables: &str) -> String {
+        let values = [
+            ("@tables@", tables.to_owned()),
+            ("@guarded_tables@", self.guarded_tables()),
+            ("@absent_tables@", self.absent_tables()),
+        ];
+        self.attach(&self.fill(include_str!("queries/trigger_rows.sql"), &values))
+    }
+
     /// The query for shared tables that have the guard and are not among `tables`, an expression of type
     /// `oid[]`.
     pub(super) fn undeclared_tables(&self, tables: &str) -> String {

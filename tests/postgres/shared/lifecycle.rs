@@ -216,6 +216,29 @@ async fn a_renamed_table_keeps_its_guard_while_the_declared_one_is_missing() {
 }
 
 #[tokio::test]
+async fn tables_keep_their_guard_while_their_schema_is_missing() {
+    let mut world = World::new().await;
+    world.declare("sharedTables", json!([{"schema": "public", "name": "*"}])).await;
+    world.admin("alter schema public rename to renamed").await;
+    assert!(world.report().await.is_err());
+    world.db.admin.batch_execute(&printed(&world, &[])).await.unwrap();
+    assert_eq!(unclaimed_write(&world, "renamed.t").await, "FL001");
+}
+
+#[tokio::test]
+async fn a_table_that_is_declared_again_while_the_operator_waits_for_it_keeps_its_guard() {
+    let world = World::new().await;
+    world.db.create_table("child", "() inherits (t)").await;
+    world.examine().await;
+    world.admin("alter table child no inherit t").await;
+    let migration = world.db.session("postgres").await;
+    run(&migration, "begin; alter table child inherit t").await;
+    let examination = async { format!("{:?}", world.report().await.map(drop)) };
+    assert_eq!(world.race(examination, run(&migration, "commit")).await[0], "waits");
+    assert_eq!(unclaimed_write(&world, "child").await, "FL001");
+}
+
+#[tokio::test]
 async fn an_upgrade_under_load_refuses_no_owner_and_no_other_writer() {
     let mut world = World::with_keys().await;
     let (worker, web) = (world.worker().await, world.web().await);

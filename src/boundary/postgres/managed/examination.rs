@@ -303,7 +303,7 @@ impl Postgres {
         let installed = async {
             install::install(session, template, &self.declaration, lost).await?;
             let installed = guard::read(session.reader(), template).await?;
-            install::attach_deferred(session, template, &installed).await
+            install::attach_deferred(session, template, &self.declaration, &installed).await
         };
         installed.await.map_err(|error| install_error(error, template.epochs))
     }
