@@ -308,17 +308,33 @@ async fn an_activation_that_stopped_half_way_is_completed() {
     assert_eq!(sqlstate(&db.session_with_claim(&claim(8, "b")).await, "update t set v = v").await, "ok");
 }
 
-/// A transaction that was open when its own epoch was activated writes under it: it owns the lock now.
+/// Under a snapshot from before its activation, an owner would act on data without the former owner's last write.
+/// PostgreSQL itself refuses that only if both write the same row.
 #[tokio::test]
-async fn a_claim_is_compared_with_the_latest_fence() {
-    let db = Db::new().await;
-    let boundary = db.fenced(7, "a").await;
-    for (epoch, level) in [(8, "read committed"), (9, "repeatable read"), (10, "serializable")] {
-        let next = db.session_with_claim(&claim(epoch, "b")).await;
-        next.batch_execute(&format!("begin isolation level {level}; select from t")).await.unwrap();
-        assert_eq!(sqlstate(&next, "savepoint s; update t set v = v").await, "FL002", "{level}");
-        activate(&boundary, epoch, "b").await;
-        assert_eq!(sqlstate(&next, "rollback to s; update t set v = v; commit").await, "ok", "{level}");
+async fn a_snapshot_older_than_its_own_activation_is_refused_or_counted() {
+    const IS_OLD: &str = "not exists (select from @schema@.@fence@ where claim = claims)";
+    for (mode, check, expected, count) in [
+        (GuardMode::Enforce, IS_OLD, ["ok", "40001", "40001"], 0),
+        (GuardMode::Observe, IS_OLD, ["ok"; 3], 2),
+        (GuardMode::Enforce, "false", ["ok"; 3], 0),
+    ] {
+        let db = Db::new().await;
+        let boundary = db.boundary(mode).with_defect(IS_OLD, check);
+        activate(&boundary, 7, "a").await;
+        let levels = [(8, "read committed"), (9, "repeatable read"), (10, "serializable")];
+        for ((epoch, level), expected) in levels.into_iter().zip(expected) {
+            let next = db.session_with_claim(&claim(epoch, "a")).await;
+            let begin = format!("begin isolation level {level}; select from t");
+            next.batch_execute(&begin).await.unwrap();
+            let former = db.session_with_claim(&claim(epoch - 1, "a")).await;
+            former.batch_execute("update t set v = v || '+' where id = 1").await.unwrap();
+            activate(&boundary, epoch, "a").await;
+            let copy = "update t set v = (select v from t where id = 1) where id = 2";
+            assert_eq!(sqlstate(&next, copy).await, expected, "{mode:?} {level}");
+            next.batch_execute("rollback").await.unwrap();
+            assert_eq!(sqlstate(&next, &format!("{begin}; {copy}; commit")).await, "ok", "a retry");
+        }
+        assert_eq!(examine(&boundary).await.refused, Some(count), "{mode:?}");
     }
 }
 

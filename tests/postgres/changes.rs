@@ -147,7 +147,7 @@ impl Follower {
     }
 
     /// Returns after the first check.
-    async fn start(db: &Db, boundary: &dyn Backend) -> Self {
+    pub async fn start(db: &Db, boundary: &dyn Backend) -> Self {
         next_check(db, || Self::new(boundary)).await
     }
 
@@ -155,6 +155,11 @@ impl Follower {
     pub async fn settled(db: &Db, boundary: &dyn Backend) -> Self {
         let follower = Self::start(db, boundary).await;
         next_check(db, || follower).await
+    }
+
+    /// Waits until the next check has ended.
+    pub async fn pass_check(&self, db: &Db) {
+        next_check(db, || ()).await;
     }
 
     pub fn is_quiet(&self) -> bool {

@@ -6,13 +6,13 @@ mod database;
 #[path = "../compat/stored.rs"]
 mod stored;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, process::Command, time::Duration};
 
 use crate::support::{self as pg, Db, activate, examine, is_proven, sqlstate, text, texts};
 use fencedlock::{
     api::{GuardMode, WriteBoundary},
     boundary::{
-        Activation, Backend, ExamineRequest,
+        Activation, Backend, ExamineRequest, MovedBy,
         postgres::{BoundaryRef, ConnectionSource, Postgres, trigger},
     },
     ledger::{
@@ -191,6 +191,87 @@ async fn a_manual_guard_of_76ee653_is_examined_unless_roles_are_exempt() {
     let mut examined = examine(&guard.backend(&db, "looker")).await;
     examined.bypasses.retain(|bypass| !bypass.text.contains(&db.operator));
     assert!(is_proven(&examined) && examined.notes[0].contains("guard print"), "{examined:#?}");
+}
+
+/// At first the operator may not upgrade the guard, as after a manual installation.
+#[tokio::test]
+async fn shared_tables_and_keys_of_5c6c9cb_open_while_their_owner_writes() {
+    let stored = stored::version("5c6c9cb");
+    // The dump names its roles, and roles are server-wide.
+    let server = pg::Server::start("5c6c9cb", &[]);
+    let session = async |role| pg::connect(&server.url(role, "postgres")).await;
+    let admin = session("postgres").await;
+    let roles = "create role shop; create role job login password 'job'; create role web login password 'web'; \
+                 create role fencedlock login password 'fencedlock' in role job, web, pg_signal_backend";
+    admin.batch_execute(roles).await.unwrap();
+    let loaded = Command::new("psql")
+        .args([
+            "--no-psqlrc",
+            "--set=ON_ERROR_STOP=1",
+            "--dbname",
+            &server.url("postgres", "postgres"),
+            "--file",
+        ])
+        .arg(stored.dir.join("demo/postgres.sql"))
+        .output()
+        .unwrap();
+    assert!(loaded.status.success(), "{loaded:?}");
+    admin.batch_execute(database::SAME_TABLES).await.unwrap();
+
+    let is_orders =
+        |item: &serde_json::Value| item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders";
+    let declared: WriteBoundary =
+        serde_json::from_value(stored.items("demo/objects.yaml").into_iter().find(is_orders).unwrap())
+            .unwrap();
+    let uid = declared.metadata.uid.unwrap();
+    let id =
+        BoundaryRef { namespace: "default", boundary: "orders", lock: "orders", uid: &uid, generation: 1 };
+    let access = ConnectionSource::Given { url: server.url("fencedlock", "postgres"), authorities: None };
+    let backend =
+        Postgres::new(access, id, declared.spec.postgres.unwrap(), GuardMode::Enforce, Default::default())
+            .with_database_epochs(true);
+    let moved_by = MovedBy::Owners { floor: 0, newest: None };
+    let request = ExamineRequest { is_known: true, moved_by, ..ExamineRequest::default() };
+
+    let claims = stored.text("demo/claims.env");
+    let [former, owner, web] = [session("job").await, session("job").await, session("web").await];
+    for (client, name) in [(&former, "pg_old="), (&owner, "pg_new=")] {
+        let claim = claims.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+        client.batch_execute(&format!("set fencedlock.claim = {claim}")).await.unwrap();
+    }
+    let write = "update orders set id = id";
+    let (rounds, is_done) = (Cell::new(0), Cell::new(false));
+    let load = async {
+        while !is_done.get() {
+            let results =
+                [sqlstate(&owner, write).await, sqlstate(&former, write).await, sqlstate(&web, write).await];
+            assert_eq!(results, ["ok", "FL002", "ok"]);
+            rounds.set(rounds.get() + 1);
+        }
+    };
+    let upgrade = async {
+        let proven = async || {
+            let report = backend.report(&request).await.unwrap();
+            assert!(is_proven(&report.examination), "{report:#?}");
+            (
+                report.examination.notes.iter().any(|note| note.contains("earlier version")),
+                report.last_claim_at,
+            )
+        };
+        assert_eq!(proven().await, (true, None));
+        admin.batch_execute("grant shop to fencedlock").await.unwrap();
+        assert!(!proven().await.0);
+        let upgraded = rounds.get();
+        crate::common::eventually("more writes", async || rounds.get() > upgraded + 1).await;
+        assert!(proven().await.1.is_some());
+        is_done.set(true);
+    };
+    tokio::join!(load, upgrade);
+
+    let take = "select fencedlock.take_key('default/orders', fencedlock.ticket('default/orders'), 'ü 1')";
+    let next = text(&former, take).await;
+    assert!(next.starts_with("default/orders=3@"), "{next}");
+    assert_eq!(sqlstate(&owner, write).await, "FL002");
 }
 
 /// An earlier version's guard in mode Observe refuses no write, keeps counting, and can be switched to

@@ -28,6 +28,7 @@ mod installation;
 mod ledger;
 mod manual;
 mod polls;
+mod privileges;
 mod race;
 mod recovery;
 mod replication;

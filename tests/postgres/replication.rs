@@ -4,6 +4,7 @@ use std::process::{Command, Stdio};
 
 use fencedlock::api::GuardMode;
 
+use crate::changes::Follower;
 use crate::support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until};
 
 const STREAMING: &str = "select count(*) from pg_stat_replication where state = 'streaming'";
@@ -68,6 +69,7 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         ("ANY 1 (walreceiver)", None),
         ("walreceiver", None),
         ("ANY 1 (walreceiver, other)", Some("is one of 2, of which 1 must")),
+        ("FIRST 1 (other, walreceiver)", Some("is disconnected, and no commit waits for it")),
     ] {
         db.admin
             .batch_execute(&format!("alter system set synchronous_standby_names = '{names}'"))
@@ -87,6 +89,26 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         assert_eq!(limits.len(), usize::from(expected.is_some()), "{names}: {limits:?}");
         assert!(expected.is_none_or(|expected| limits[0].contains(expected)), "{names}: {limits:?}");
     }
+}
+
+/// A cluster manager may empty `synchronous_standby_names` when a standby falls behind.
+#[tokio::test]
+async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations() {
+    let server = Server::start("fallback", &[]);
+    let db = Db::on(&server).await;
+    let boundary = db.fenced(7, "a").await;
+    server.command(&format!("standby {}", server.dir.join("standby").display()));
+    let replicate = async |names: &str, state: &str| {
+        text(&db.admin, &format!("alter system set synchronous_standby_names = '{names}'")).await;
+        server.command("reload");
+        until(&db.admin, "select sync_state from pg_stat_replication", state).await;
+    };
+    replicate("*", "sync").await;
+    let mut follower = Follower::settled(&db, &boundary).await;
+    assert!(follower.is_quiet());
+    replicate("", "async").await;
+    follower.expect_change("the asynchronous standby").await;
+    assert!(examine(&boundary).await.limits[0].detail.contains("is asynchronous"));
 }
 
 /// Logical replication applies the initial copy, later rows and a TRUNCATE to a guarded table. The boundary

@@ -39,6 +39,13 @@ pub(super) fn findings(access: &WriteAccess, spec: &PostgresBoundary) -> Vec<Byp
     })
 }
 
+/// Lists bypasses and other findings in a fixed order.
+pub(super) fn sorted_texts(bypasses: &[Bypass], others: impl IntoIterator<Item = String>) -> Vec<String> {
+    let mut texts: Vec<_> = bypasses.iter().map(|bypass| format!("{bypass:?}")).chain(others).collect();
+    texts.sort_unstable();
+    texts
+}
+
 /// Renders a query that uses the placeholders `@membership@` and `@logins@`.
 pub(super) fn role_query(template: &str) -> String {
     privilege_query(template, "")
@@ -72,7 +79,6 @@ pub(super) struct DatabaseFacts {
 impl DatabaseFacts {
     pub(super) async fn read(session: &Session) -> Result<Self, BackendError> {
         let row = session.prepared_one(include_str!("queries/bypass/database_facts.sql"), &[&SCHEMA]).await?;
-        let version: i32 = row.get("version");
         let parts = [
             (0, include_str!("queries/bypass/privileges.sql")),
             (150_000, include_str!("queries/bypass/privileges_15.sql")),
@@ -81,7 +87,7 @@ impl DatabaseFacts {
         Ok(Self {
             bypassing_privileges: parts
                 .into_iter()
-                .filter(|(since, _)| version >= *since)
+                .filter(|(since, _)| session.server_version >= *since)
                 .map(|(_, sql)| sql)
                 .collect(),
             definers: row.get("definers"),
@@ -106,7 +112,7 @@ pub(super) async fn read(
     let bypassing = &facts.bypassing_privileges;
     let tables: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
     let names = &template.names;
-    let fence: Vec<_> = ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen"]
+    let fence: Vec<_> = ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen", "last_claim"]
         .map(|object| names.plain(object))
         .to_vec();
     let functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
@@ -256,7 +262,6 @@ fn foreign_partitions(installed: &InstalledGuard) -> impl Iterator<Item = Indire
 pub(super) async fn unguarded_partitions(
     session: &Session,
     installed: &InstalledGuard,
-    template: &GuardTemplate,
     writers: &[String],
 ) -> Result<Vec<IndirectWrite>, BackendError> {
     // Partitions of a table that is new itself get their trigger together with it. Under a wildcard, a new
@@ -275,7 +280,7 @@ pub(super) async fn unguarded_partitions(
         return Ok(Vec::new());
     }
     let sql = role_query(include_str!("queries/bypass/direct_writers.sql"));
-    let rows = session.prepared(&sql, &[&unguarded, &writers, &template.operator]).await?;
+    let rows = session.prepared(&sql, &[&unguarded, &writers, &session.user]).await?;
     Ok(rows
         .iter()
         .map(|row| {

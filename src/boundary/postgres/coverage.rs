@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_postgres::Row;
 
-use super::{database::Database, names::SCHEMA, session::Session};
+use super::{database::Database, session::Session, writable};
 use crate::{
     boundary::{error::BackendError, report::ExamineError},
     verdict::coverage::{GuardId, Permissions, Target, Writable},
@@ -26,7 +26,7 @@ pub(crate) async fn read(
     let _turn = database.permission_reads.enter(async {}).await;
     let read = || async {
         let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
-        let permissions = query(&session, namespace, store_id, roles).await?;
+        let permissions = query(database, &session, namespace, store_id, roles).await?;
         database.pool.release(session);
         Ok(permissions)
     };
@@ -36,6 +36,7 @@ pub(crate) async fn read(
 }
 
 async fn query(
+    database: &Database,
     session: &Session,
     namespace: &str,
     store_id: &str,
@@ -49,14 +50,15 @@ async fn query(
              the workers use"
             .to_owned())
     } else {
-        let rows = session.prepared(include_str!("queries/writable.sql"), &[&roles, &SCHEMA]).await?;
-        Ok(rows.iter().map(|row| writable(row, namespace, store_id)).collect())
+        let (rows, digest) = writable::read(session, roles).await?;
+        database.poller.record_writable(roles, &digest);
+        Ok(rows.iter().map(|row| to_writable(row, namespace, store_id)).collect())
     };
     let scope = format!("PostgreSQL database {:?}", context.get::<_, &str>("database"));
     Ok(Permissions { scope, writers: roles.to_vec(), writable, exempt: Vec::new() })
 }
 
-fn writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
+fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
     let list = |column: &str| row.get::<_, Vec<&str>>(column).into_iter();
     let table = (row.get("schema"), row.get("name"));
     let parents = || list("parent_schemas").zip(list("parent_names"));

@@ -1,6 +1,9 @@
 //! Reads the installed guard from the catalogue and compares it with the expected one. Read-only; `install`
 //! makes the changes.
 
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
 use postgres_protocol::escape::escape_literal;
 use tokio_postgres::types::Oid;
 
@@ -44,6 +47,8 @@ pub(super) struct FenceRecord {
     pub(super) records_roles: bool,
     /// The hash of the writer roles at the time when one of them used a valid claim.
     pub(super) claim_seen: Option<i64>,
+    /// When a writer role last used a valid claim, by the operator's clock.
+    pub(super) last_claim_at: Option<Timestamp>,
     /// The state of the fences per key; `None` for a guard with one fence.
     pub(super) keys: Option<KeyState>,
 }
@@ -217,7 +222,9 @@ impl InstalledGuard {
             differences.altered.push("a function of the guard is missing or was altered".to_owned());
         }
         let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
-        if is_up_to_date && template.has_keys() && record.keys.is_none() {
+        let is_for_declaration =
+            is_up_to_date || is_current && self.hash == Some(template.previous_version().expected_hash());
+        if is_for_declaration && template.has_keys() && record.keys.is_none() {
             differences.altered.push("the table of the keys' fences is missing".to_owned());
         }
         let has_shared_functions = match template.epochs {
@@ -248,7 +255,8 @@ impl InstalledGuard {
                 continue;
             };
             // A shared table's triggers follow the declaration, so they may also differ until an upgrade.
-            let must_match = was_guarded && is_up_to_date || !trigger.is_shared && !template.layout.is_shared;
+            let must_match =
+                was_guarded && is_for_declaration || !trigger.is_shared && !template.layout.is_shared;
             let defect = match trigger.defect() {
                 None if must_match && !trigger.is_as_declared => Some("was altered"),
                 None if must_match && table.key_check == KeyCheck::Broken => {
@@ -430,11 +438,12 @@ pub(super) async fn read_record(
     reader: Reader<'_>,
     names: &ObjectNames,
 ) -> Result<Option<FenceRecord>, BackendError> {
-    let sequences: Vec<_> = ["epoch", "refused", "last", "floor", "refused_takes", "claim_seen"]
-        .into_iter()
-        .chain(ROLE_SEQUENCES)
-        .map(|name| names.object(name))
-        .collect();
+    let sequences: Vec<_> =
+        ["epoch", "refused", "last", "floor", "refused_takes", "claim_seen", "last_claim"]
+            .into_iter()
+            .chain(ROLE_SEQUENCES)
+            .map(|name| names.object(name))
+            .collect();
     let sql = include_str!("queries/fence_table.sql");
     let relation = reader.prepared(sql, &[&SCHEMA, &names.plain("fence"), &sequences]).await?.pop();
     let Some(relation) = relation else { return Ok(None) };
@@ -447,8 +456,19 @@ pub(super) async fn read_record(
     }
     let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
     values.extend(
-        ["epoch", "refused", "last", TAKE, "floor", "refused_takes", "writer_seen", "claim_seen", "keys"]
-            .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
+        [
+            "epoch",
+            "refused",
+            "last",
+            TAKE,
+            "floor",
+            "refused_takes",
+            "writer_seen",
+            "claim_seen",
+            "last_claim",
+            "keys",
+        ]
+        .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
     );
     let sql = render(include_str!("queries/fence_record.sql"), &values);
     let row = reader.client.query_typed(&sql, &[]).await.map_err(|error| sql_error(&error))?.pop();
@@ -474,12 +494,19 @@ pub(super) async fn read_record(
         },
         records_roles: row.get("records_roles"),
         claim_seen: row.get("claim_seen"),
+        last_claim_at: row.get::<_, Option<f64>>("seconds_since_claim").and_then(seconds_ago),
         keys: row.get::<_, Option<bool>>("are_keys_unlogged").map(|is_unlogged| KeyState {
             is_unlogged,
             do_epochs_rise: row.get("do_epochs_rise"),
             has_shared_functions: row.get("has_shared_key_functions"),
         }),
     }))
+}
+
+/// Converts an age, which needs no agreement between the server's clock and the operator's. A negative one shows that
+/// the server's clock went back, and says nothing.
+fn seconds_ago(seconds: f64) -> Option<Timestamp> {
+    Timestamp::now().checked_sub(Duration::try_from_secs_f64(seconds).ok()?).ok()
 }
 
 #[cfg(test)]
@@ -538,6 +565,7 @@ mod tests {
             takes: TakeState::default(),
             records_roles: true,
             claim_seen: None,
+            last_claim_at: None,
             keys: None,
         };
         InstalledGuard {

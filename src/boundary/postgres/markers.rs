@@ -12,7 +12,7 @@ use super::{
     session::Session,
     template::GuardTemplate,
 };
-use crate::{api::GuardMode, boundary::error::BackendError, digest::hash};
+use crate::{api::GuardMode, boundary::error::BackendError, digest::hash, sql::render};
 
 /// The number of fences in one query. It locks each one's table and sequences, and the server's lock table is
 /// shared with the applications.
@@ -77,8 +77,13 @@ pub(super) async fn read(
     if queries.iter().all(Option::is_none) {
         return Ok(markers);
     }
-    let sql = include_str!("queries/catalogue_marker.sql");
-    let Ok(row) = timeout(limit, session.prepared_one(sql, &[&SCHEMA])).await? else { return Ok(markers) };
+    let parameters = if session.server_version < 150_000 {
+        ""
+    } else {
+        "union all select oid, xmin from pg_parameter_acl"
+    };
+    let sql = render(include_str!("queries/catalogue_marker.sql"), &[("@parameter_privileges@", parameters)]);
+    let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else { return Ok(markers) };
     let (catalogue, sessions): (&str, &str) = (row.get("catalogue"), row.get("sessions"));
     for (queries, markers) in queries.chunks(BATCH).zip(markers.chunks_mut(BATCH)) {
         let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else { continue };

@@ -10,12 +10,12 @@
 //! | `install`, `script` | install it, or print the SQL that does |
 //! | `guard`, `tables` | read the installed guard |
 //! | `sharing`, `keys` | roles that need no claim, and fences per key |
-//! | `activate` | move the fence |
+//! | `activate`, `termination` | move the fence, and check that a stalled owner cannot block it |
 //! | `canary`, `probes`, `takes`, `key_probes`, `catch` | probe the guard, without errors in the server's log |
-//! | `bypass`, `coverage`, `server`, `standbys` | audit privileges and durability |
+//! | `bypass`, `coverage`, `writable`, `server`, `standbys` | audit privileges and durability |
 //! | `observed`, `roles_in_use` | read the guard's records of writers |
 //! | `catalogue` | read tables and roles for `fencedlock init` |
-//! | `poll`, `markers`, `snapshot` | detect changes between examinations |
+//! | `poll`, `markers`, `round`, `snapshot` | detect changes between examinations |
 //!
 //! `sql/` holds the templates of installed objects, which are compared with their installed copies.
 //! `queries/` holds the operator's own queries.
@@ -44,6 +44,7 @@ mod poll;
 mod pool;
 mod probes;
 mod roles_in_use;
+mod round;
 mod script;
 mod server;
 mod session;
@@ -53,9 +54,11 @@ mod standbys;
 mod tables;
 mod takes;
 mod template;
+mod termination;
 mod tls;
 pub(crate) mod url;
 pub(super) mod worker;
+mod writable;
 
 pub use crate::boundary::{access::ConnectionSource, blocked::BlockedActivations};
 pub use conditional::backend::Conditional;

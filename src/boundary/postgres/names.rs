@@ -47,6 +47,8 @@ pub(super) const TAKE_KEY: &str = "take_key";
 pub(super) const KEY_FUNCTIONS: [&str; 3] = ["ticket", TAKE_KEY, "extend_key"];
 pub(super) const RELATIONS: [&str; 9] =
     ["fence", "epoch", "claim", "let_in", "refused", "last", "seen", "floor", "refused_takes"];
+/// The relations that only some guards have, or only those of later versions.
+pub(super) const OPTIONAL_RELATIONS: [&str; 4] = ["claim_seen", "last_claim", "keys", "extended"];
 /// The sequences that record which roles are in use.
 pub(super) const ROLE_SEQUENCES: [&str; 3] = ["last_login", "writer_seen", "exempt_seen"];
 /// The number of pairs of role and table that mode Observe counts separately.

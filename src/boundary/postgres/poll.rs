@@ -15,11 +15,11 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::timeout};
 
 use super::{
-    guard::InstalledGuard,
     markers::{self, Marker, MarkerQuery},
     pool::Pool,
+    round::{Round, TIMEOUT},
     session::{Session, is_transient},
-    snapshot::{PolledBoundary, Snapshot},
+    snapshot::{Digests, PolledBoundary, Snapshot},
 };
 use crate::boundary::{
     access::Connector,
@@ -30,8 +30,6 @@ use crate::boundary::{
 
 /// The time between two checks.
 pub(super) const PERIOD: Duration = Duration::from_secs(10);
-/// The timeout of each step. It ends the round, so that the next one does not inherit a connection that hangs.
-const TIMEOUT: Duration = Duration::from_secs(8);
 /// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit an
 /// unchanged fault.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
@@ -63,8 +61,8 @@ struct MemberState {
     reported: LastReported,
     /// The last snapshot, and the marker that was read before it.
     last: Option<(Snapshot, Option<Marker>)>,
-    /// The [`Snapshot::state`] that an examination evaluated since the last check, if any.
-    examined: Option<String>,
+    /// What examinations and coverage checks have evaluated since the last check.
+    examined: Digests,
 }
 
 impl Poller {
@@ -119,18 +117,18 @@ impl Poller {
 
     /// Records the state that an examination evaluates, for the next check to compare with. Two equal checks
     /// do not show that nothing changed: a table can be created, proven and renamed between them.
-    pub(super) async fn record_examined(
-        &self,
-        subject: &PolledBoundary,
-        session: &Session,
-        installed: &InstalledGuard,
-    ) -> Result<(), BackendError> {
-        let member = self.members.lock().get(&subject.template.names.boundary).and_then(Weak::upgrade);
+    pub(super) fn record_examined(&self, boundary: &str, digests: Digests) {
+        let member = self.members.lock().get(boundary).and_then(Weak::upgrade);
         if let Some(member) = member {
-            let snapshot = subject.snapshot(session, installed).await?;
-            member.state.lock().examined = Some(snapshot.state);
+            member.record_examined(digests);
         }
-        Ok(())
+    }
+
+    /// Records what a coverage check has read, for the boundaries with these writer roles.
+    pub(super) fn record_writable(&self, roles: &[String], digest: &str) {
+        for member in self.members().iter().filter(|member| member.subject.spec.writer_roles == roles) {
+            member.record_examined(Digests { writable: Some(digest.to_owned()), ..Digests::default() });
+        }
     }
 }
 
@@ -182,15 +180,19 @@ impl Checker<'_> {
             }
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
+        let mut round = Round::begin(&session).await?;
         let markers = markers::read(&session, queries, TIMEOUT).await.map_err(timed_out)?;
         for (member, marker) in unchecked.iter().zip(markers) {
             let snapshot = match member.unchanged(marker.as_ref()) {
                 Some(snapshot) => Ok(snapshot),
-                None => timeout(TIMEOUT, member.subject.read(&session)).await.map_err(timed_out)?,
+                None => round.snapshot(&member.subject).await,
             };
             match snapshot {
-                Ok(snapshot) => member.report(snapshot, marker),
-                Err(error @ BackendError::Unreachable(_)) => return Err(error),
+                Ok(mut snapshot) => {
+                    snapshot.digests.server.clone_from(&round.server);
+                    member.report(snapshot, marker);
+                }
+                Err(error @ (BackendError::Unreachable(_) | BackendError::TimedOut(_))) => return Err(error),
                 Err(error) if is_transient(&error) => {}
                 Err(error) => member.report(Snapshot::failed(&error), marker),
             }
@@ -210,8 +212,9 @@ impl Checker<'_> {
             return Ok(session);
         }
         let session = self.pool.session(&primary).await?;
-        // A locked fence delays the checks of the other boundaries by this much.
-        session.run("set lock_timeout = '2s'").await?;
+        // A locked fence delays the checks of the other boundaries by this much. A slow query must end before the
+        // step does, or the server would count as unreachable.
+        session.run("set lock_timeout = '2s'; set statement_timeout = '6s'").await?;
         Ok(session)
     }
 }
@@ -228,14 +231,22 @@ impl Member {
     fn unchanged(&self, marker: Option<&Marker>) -> Option<Snapshot> {
         let (state, marker) = (self.state.lock(), marker?);
         let (snapshot, before) = state.last.as_ref()?;
-        let is_as_examined = state.examined.as_ref().is_none_or(|examined| *examined == snapshot.state);
+        let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
         (before.as_ref()?.digest == marker.digest && is_as_examined)
             .then(|| Snapshot { epoch: marker.epoch, ..snapshot.clone() })
     }
 
-    fn report(&self, snapshot: Snapshot, marker: Option<Marker>) {
+    fn record_examined(&self, digests: Digests) {
         let mut state = self.state.lock();
-        let is_unexamined = state.examined.take().is_some_and(|examined| examined != snapshot.state);
+        state.examined = digests.or(&state.examined);
+    }
+
+    fn report(&self, mut snapshot: Snapshot, marker: Option<Marker>) {
+        let mut state = self.state.lock();
+        if let Some((last, _)) = &state.last {
+            snapshot.digests = snapshot.digests.or(&last.digests);
+        }
+        let is_unexamined = std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
         let has_changed = state.reported.update(snapshot.clone(), Instant::now());
         state.last = Some((snapshot, marker));
         drop(state);
@@ -254,7 +265,7 @@ impl LastReported {
     fn update(&mut self, snapshot: Snapshot, now: Instant) -> bool {
         let is_due = self.0.as_ref().map_or(!snapshot.confirms_status, |(before, at)| {
             let may_refresh = now.duration_since(*at) >= REFRESH_INTERVAL;
-            before.state != snapshot.state
+            before.digests != snapshot.digests
                 || snapshot.epoch < before.epoch
                 || before.would_refuse != snapshot.would_refuse && (before.would_refuse == 0 || may_refresh)
                 // A fault may have been repaired and repeated between two equal snapshots.

@@ -82,7 +82,7 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
         format!("select on {}", list(&["fence", "seen"])),
         format!(
             "select on sequence {}",
-            list(&["epoch", "claim", "refused", "last", "floor", "refused_takes"])
+            list(&["epoch", "claim", "refused", "last", "floor", "refused_takes", "last_claim"])
         ),
         format!("execute on function {}(bigint, text)", list(&["activate"])),
     ];

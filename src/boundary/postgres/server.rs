@@ -1,5 +1,7 @@
 //! Identifies the server, database and tables of a proof, and checks their durability.
 
+use tokio_postgres::Row;
+
 use super::{catch, guard::InstalledGuard, session::Session, standbys};
 use crate::{
     boundary::{error::BackendError, proof::NamedLimit},
@@ -17,6 +19,33 @@ pub(super) struct ServerState {
     pub(super) limits: Vec<NamedLimit>,
     /// Informational notes for the user.
     pub(super) notes: Vec<String>,
+    /// The part that is the same for every boundary.
+    pub(super) risks: Risks,
+}
+
+/// The ways in which the server may lose a commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Risks {
+    in_crash: bool,
+    in_failover: bool,
+}
+
+/// Reads only the risks, which can change without a trace in the catalogue.
+pub(super) async fn risks(session: &Session) -> Result<Risks, BackendError> {
+    let row = session.prepared_one(include_str!("queries/server.sql"), &[]).await?;
+    let in_failover = !standbys::failover_limits(session).await?.is_empty();
+    Ok(Risks { in_crash: unsafe_setting(&row).is_some(), in_failover })
+}
+
+/// Describes the first setting under which a crash may lose a commit.
+fn unsafe_setting(server: &Row) -> Option<String> {
+    let settings = [
+        ("fsync", ""),
+        ("full_page_writes", ""),
+        ("synchronous_commit", " (server, database or the operator's role)"),
+    ];
+    let (name, scope) = settings.into_iter().find(|(name, _)| server.get::<_, &str>(*name) == "off")?;
+    Some(format!("{name}{scope} is off, so a crash may roll back the fence: turn it on"))
 }
 
 pub(super) async fn inspect(
@@ -27,9 +56,6 @@ pub(super) async fn inspect(
     let row = session.prepared_one(include_str!("queries/server.sql"), &[]).await?;
     let system: String = row.get("system");
     let database: u32 = row.get("database");
-    let fsync: String = row.get("fsync");
-    let full_page_writes: String = row.get("full_page_writes");
-    let commit: String = row.get("synchronous_commit");
     let record = installed.record.as_ref();
     let (fence, nonce) = record.map_or((0, ""), |record| (record.oid, record.nonce.as_str()));
     let tables: Vec<_> = installed
@@ -42,26 +68,22 @@ pub(super) async fn inspect(
         "system {system}, timeline {timeline}, database {database}, fence {fence} {nonce}, tables {}",
         &tables[..16]
     );
-    let off = |name: &str, value: &str| {
-        (value == "off").then(|| format!("{name} is off, so a crash may roll back the fence: turn it on"))
-    };
-    let not_durable = off("fsync", &fsync)
-        .or_else(|| off("full_page_writes", &full_page_writes))
-        .or_else(|| off("synchronous_commit (server, database or the operator's role)", &commit))
-        .or_else(|| {
-            let record = record?;
-            let table = if record.is_unlogged { "fence table" } else { "table of the keys' fences" };
-            (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged)).then(|| {
-                format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED")
-            })
-        });
+    let limits = standbys::failover_limits(session).await?;
+    let setting = unsafe_setting(&row);
+    let risks = Risks { in_crash: setting.is_some(), in_failover: !limits.is_empty() };
+    let not_durable = setting.or_else(|| {
+        let record = record?;
+        let table = if record.is_unlogged { "fence table" } else { "table of the keys' fences" };
+        (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged))
+            .then(|| format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED"))
+    });
     let prepared: i32 = row.get("max_prepared");
     let note = format!(
         "max_prepared_transactions is {prepared}, and a former owner's prepared transaction must be \
          resolved manually"
     );
     let notes = (prepared > 0).then_some(note).into_iter().chain(timeline_note).collect();
-    Ok(ServerState { identity, not_durable, limits: standbys::failover_limits(session).await?, notes })
+    Ok(ServerState { identity, not_durable, limits, notes, risks })
 }
 
 /// Returns the timeline, which changes on failover, and a note if it is uncertain: a hosted server may refuse

@@ -59,6 +59,8 @@ pub(crate) struct Session {
     pub(super) user: String,
     /// The time at which the server was started.
     pub(super) server_start: String,
+    /// The server's `server_version_num`.
+    pub(super) server_version: u32,
     /// Equal for two sessions only if they have the same server process, connection settings, login and defaults.
     pub(super) identity: Arc<str>,
     statements: Statements,
@@ -296,7 +298,8 @@ impl ConnectionConfig {
         let response = session
             .client
             .simple_query(&format!(
-                "select pg_is_in_recovery(), session_user, pg_postmaster_start_time(), {IDENTITY}, {columns}"
+                "select pg_is_in_recovery(), session_user, pg_postmaster_start_time(), {IDENTITY}, \
+                 current_setting('server_version_num'), {columns}"
             ))
             .await
             .map_err(|error| sql_error(&error))?;
@@ -304,7 +307,7 @@ impl ConnectionConfig {
             .iter()
             .find_map(|message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None });
         let value = |index| row.and_then(|row| row.get(index));
-        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 4) != Some(expected)) {
+        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 5) != Some(expected)) {
             return Err(self.pooler_error("it ignores the startup options").into());
         }
         if value(0) != Some("f") {
@@ -313,9 +316,11 @@ impl ConnectionConfig {
                 self.field
             ))));
         }
-        let [user, server_start, others] = [1, 2, 3].map(|index| value(index).unwrap_or_default());
+        let [user, server_start, others, version] =
+            [1, 2, 3, 4].map(|index| value(index).unwrap_or_default());
         // The configuration prints no password.
         session.identity = format!("{:?} {server_start} {others}", self.config).into();
+        session.server_version = version.parse().unwrap_or_default();
         user.clone_into(&mut session.user);
         server_start.clone_into(&mut session.server_start);
         Ok(session)
@@ -420,6 +425,7 @@ impl Session {
             opened_at: Instant::now(),
             user: String::new(),
             server_start: String::new(),
+            server_version: 0,
             identity: Arc::default(),
             statements: Statements::default(),
             _close_on_drop: open.drop_guard(),

@@ -26,7 +26,7 @@ const OWN_ROLE: &str = "give the workers a role of their own (fencedlock guard p
 
 /// A writer that is, or can become, a role in `sharedWith`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct SharingWriter {
+struct SharingWriter {
     role: String,
     shared: String,
     /// Whether the guard counts it as that role without SET ROLE.
@@ -115,7 +115,7 @@ impl Sharing {
 }
 
 /// The writers that are, or can become, a role in `sharedWith`.
-pub(super) async fn sharing_writers(
+async fn sharing_writers(
     session: &Session,
     spec: &PostgresBoundary,
 ) -> Result<Vec<SharingWriter>, BackendError> {
@@ -172,10 +172,10 @@ pub(super) async fn unlisted_writers(
     }))
 }
 
-fn declared_roles(spec: &PostgresBoundary) -> Vec<&str> {
+pub(super) fn declared_roles(spec: &PostgresBoundary) -> Vec<&str> {
     spec.writer_roles.iter().chain(&spec.shared_with).map(String::as_str).collect()
 }
 
-fn oids(installed: &InstalledGuard) -> Vec<Oid> {
+pub(super) fn oids(installed: &InstalledGuard) -> Vec<Oid> {
     installed.tables.iter().map(|table| table.oid).collect()
 }

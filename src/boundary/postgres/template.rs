@@ -8,8 +8,8 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 use super::{
     layout::{Layout, nullable_text},
     names::{
-        CHECK_KEY, CONDITION, FUNCTIONS, KEY_FUNCTIONS, ObjectNames, RELATIONS, ROLE_SEQUENCES, SCHEMA,
-        SLOTS, SWEEP, TAKE, TAKE_KEY,
+        CHECK_KEY, CONDITION, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
+        ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
     },
 };
 use crate::{api::GuardMode, digest::hash, sql::render};
@@ -53,6 +53,9 @@ pub(super) struct GuardTemplate {
     pub(super) patience: Duration,
     /// Text replacements with which tests inject defects into the functions.
     pub(super) defects: Defects,
+    /// Whether it renders the functions of the previous version, which neither record the time of the last claim nor
+    /// refuse an old snapshot under a single fence.
+    pub(super) is_previous_version: bool,
 }
 
 /// Pairs of template text and its replacement.
@@ -69,7 +72,13 @@ impl GuardTemplate {
             epochs: Epochs::Operator,
             patience: Duration::ZERO,
             defects: Vec::new(),
+            is_previous_version: false,
         }
+    }
+
+    /// The template with which the previous version installed the same declaration.
+    pub(super) fn previous_version(&self) -> Self {
+        Self { is_previous_version: true, ..self.clone() }
     }
 
     /// The template of the canary's guard.
@@ -144,7 +153,7 @@ impl GuardTemplate {
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
         ];
         let mut values = self.name_placeholders();
-        let relations = ROLE_SEQUENCES.into_iter().chain(["claim_seen", "keys", "extended"]);
+        let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
         values.extend(relations.flat_map(|object| self.relation(object)));
         for object in KEY_FUNCTIONS.into_iter().chain([CHECK_KEY, CONDITION, SWEEP]) {
             values.push((format!("@schema@.@{object}@"), names.object(object)));
@@ -230,6 +239,16 @@ impl GuardTemplate {
             "@record_claim@" => {
                 (self.has_other_writers(), include_str!("sql/fragments/record_claim.plpgsql"))
             }
+            "@record_claim_time@" => {
+                (!self.is_previous_version, include_str!("sql/fragments/record_claim_time.plpgsql"))
+            }
+            "@check_snapshot@" => {
+                (!self.is_previous_version, include_str!("sql/fragments/check_snapshot.plpgsql"))
+            }
+            "@and_is_in_snapshot@" => (
+                !self.is_previous_version,
+                "     and exists (select from @schema@.@fence@ where claim = mine)\n",
+            ),
             "@record_login@" => (true, include_str!("sql/fragments/record_login.plpgsql")),
             "@refuse_unclaimed@" => (true, include_str!("sql/fragments/refuse_unclaimed.plpgsql")),
             "@ignore_errors@" => {

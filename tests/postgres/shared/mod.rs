@@ -5,6 +5,7 @@ mod library;
 mod lifecycle;
 mod proof;
 mod race;
+mod reports;
 mod tables;
 pub mod world;
 

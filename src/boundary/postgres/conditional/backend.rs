@@ -6,8 +6,9 @@ use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio::time::Instant;
 
 use super::{
+    audit::{Audit, StatementAuditor},
     canary::{PreparedSession, RowCanary},
-    copy, explain, other_writers,
+    copy, explain,
     row::{CanaryRow, field_error},
     table,
 };
@@ -28,13 +29,11 @@ use crate::{
             names::{BoundaryRef, ObjectNames},
             server,
             session::{ConnectionConfig, Session},
-            snapshot::PolledBoundary,
+            snapshot::{Digests, PolledBoundary, digest},
             tables::GuardedTable,
             template::GuardTemplate,
         },
-        proof::{
-            Bypass, ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile, limit_detail, run,
-        },
+        proof::{ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile, limit_detail, run},
         report::{ExamineError, KeepPartial, Report},
     },
     verdict::statement::{self, Statement},
@@ -84,7 +83,8 @@ impl Conditional {
     fn polled(&self) -> PolledBoundary {
         let template =
             GuardTemplate::for_reading(self.names.clone(), GuardMode::Enforce, Layout::new(&self.spec));
-        PolledBoundary { template, spec: self.spec.clone(), managed: None }
+        let auditor = Box::new(StatementAuditor { declared: self.declared.clone(), writes: self.writes });
+        PolledBoundary { template, spec: self.spec.clone(), managed: None, auditor }
     }
 
     const fn profile(&self) -> Profile {
@@ -123,11 +123,6 @@ impl Conditional {
         let template = &polled.template;
         let installed = guard::read_without_canary(session.reader(), template).await?;
         installed.require_tables().map_err(ExamineError::VoidsProof)?;
-        self.database
-            .poller
-            .record_examined(&polled, &session, &installed)
-            .await
-            .map_err(bypass::audit_failed)?;
         let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
         let table = installed
             .tables
@@ -136,12 +131,15 @@ impl Conditional {
             .ok_or_else(|| field_error(".statement: its table does not exist"))?;
 
         let column = table::fence_column(&session, table, &self.declared).await?;
-        let (bypasses, epoch_writers) = self
-            .find_bypasses(&session, since, template, &installed, &statement)
+        let Audit { bypasses, epoch_writers, not_durable } = self
+            .audit(&session, since, &polled, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
-        let mut examination =
-            Examination { bypasses, ..Examination::begun(self.profile(), String::new(), String::new()) };
+        let mut examination = Examination {
+            bypasses,
+            not_durable,
+            ..Examination::begun(self.profile(), String::new(), String::new())
+        };
         if let Some(role) = epoch_writers.first() {
             let detail = format!(
                 "role {role:?} may update {:?} to any epoch with any statement: {}. Accept this limit, or \
@@ -186,12 +184,10 @@ impl Conditional {
     ) -> Result<Option<String>, BackendError> {
         let server = server::inspect(session, installed).await?;
         examination.server = server.identity;
-        examination.not_durable = server.not_durable;
+        let risks = Digests { server: Some(digest(&server.risks)), ..Digests::default() };
+        self.database.poller.record_examined(&self.names.boundary, risks);
+        examination.not_durable = server.not_durable.or_else(|| examination.not_durable.take());
         examination.limits.splice(..0, server.limits);
-        if examination.not_durable.is_none() {
-            examination.not_durable =
-                table::durability_problem(session, &installed.tables, &self.spec.writer_roles).await?;
-        }
         examination.notes.push(
             "fencedlock cannot verify that the application treats zero affected rows as a refusal: test \
              this yourself"
@@ -204,32 +200,22 @@ impl Conditional {
         table::interfering_trigger(session, &written, &self.declared).await
     }
 
-    /// Returns the bypasses of the statement, and the writer roles that may set any epoch.
-    async fn find_bypasses(
+    /// Audits the privileges, and tells the poller what was examined.
+    async fn audit(
         &self,
         session: &Session,
         since: Instant,
-        template: &GuardTemplate,
+        polled: &PolledBoundary,
         installed: &guard::InstalledGuard,
         statement: &Statement,
-    ) -> Result<(Vec<Bypass>, Vec<String>), BackendError> {
+    ) -> Result<Audit, BackendError> {
+        let guard = polled.snapshot(session, installed).await?.digests;
         let facts = self.database.facts(session, since).await?;
-        let mut access =
-            bypass::read(session, &facts, template, &self.spec, installed, Some(other_writers::WRITE_GRANTS))
-                .await?;
-        let paths = other_writers::read(
-            session,
-            &installed.tables,
-            statement,
-            &self.declared.fence_column,
-            &self.spec,
-        )
-        .await?;
-        access.privileges.extend(paths.others);
-        access.indirect_writes.extend(paths.indirect_writes);
-        let mut bypasses = paths.excess;
-        bypasses.extend(bypass::findings(&access, &self.spec));
-        Ok((bypasses, paths.epoch_writers))
+        let audit =
+            Audit::read(session, &facts, polled, installed, (statement, &self.declared.fence_column)).await?;
+        let examined = Digests { audit: Some(digest(&audit.findings())), ..guard };
+        self.database.poller.record_examined(&self.names.boundary, examined);
+        Ok(audit)
     }
 
     async fn probe(

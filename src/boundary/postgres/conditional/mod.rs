@@ -4,6 +4,7 @@
 //! [`statement`](crate::verdict::statement) parses the SQL, `table` reads the catalogue, and `canary` runs
 //! the probes.
 
+mod audit;
 pub(crate) mod backend;
 mod canary;
 mod copy;

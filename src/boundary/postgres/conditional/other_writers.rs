@@ -66,7 +66,7 @@ async fn check_writer(
     paths: &mut WritePaths,
 ) -> Result<(), BackendError> {
     let sql = include_str!("queries/writer_privileges.sql");
-    let row = session.query_one(sql, &[&writer, &table.oid]).await?;
+    let row = session.prepared_one(sql, &[&writer, &table.oid]).await?;
     let insert: bool = row.get("may_insert");
     let delete: bool = row.get("may_delete");
     let truncate: bool = row.get("may_truncate");
@@ -106,7 +106,7 @@ async fn other_roles(
     writers: &[String],
 ) -> Result<Vec<RolePrivilege>, BackendError> {
     let sql = privilege_query(include_str!("queries/other_roles.sql"), WRITE_GRANTS);
-    let rows = session.query(&sql, &[&tables, &writers]).await?;
+    let rows = session.prepared(&sql, &[&tables, &writers]).await?;
     Ok(rows.iter().map(role_privilege).collect())
 }
 
@@ -118,7 +118,7 @@ async fn views(
     exempt: &[&str],
 ) -> Result<Vec<IndirectWrite>, BackendError> {
     let sql = role_query(include_str!("queries/views.sql"));
-    let rows = session.query(&sql, &[&tables, &writers, &exempt]).await?;
+    let rows = session.prepared(&sql, &[&tables, &writers, &exempt]).await?;
     Ok(first_per_object(rows.iter().map(|row| {
         let view: String = row.get("view");
         let role: String = row.get("role");
@@ -140,7 +140,7 @@ async fn cascades(
     exempt: &[&str],
 ) -> Result<Vec<IndirectWrite>, BackendError> {
     let sql = role_query(include_str!("queries/cascades.sql"));
-    let rows = session.query(&sql, &[&tables, &writers, &exempt]).await?;
+    let rows = session.prepared(&sql, &[&tables, &writers, &exempt]).await?;
     Ok(first_per_object(rows.iter().map(|row| {
         let key: String = row.get("key");
         let parent: String = row.get("parent");

@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
+use super::audit::GuardAuditor;
 use crate::{
     api::{Contract, GuardMode, PostgresBoundary, ShortDuration, WritesPerEpoch},
     boundary::{
@@ -120,6 +121,7 @@ impl Postgres {
             template: GuardTemplate::for_reading(self.names.clone(), self.mode, Layout::new(&self.spec)),
             spec: self.spec.clone(),
             managed: Some(self.declaration.clone()),
+            auditor: Box::new(GuardAuditor),
         }
     }
 
@@ -137,6 +139,7 @@ impl Postgres {
             epochs,
             patience: self.patience(),
             defects: self.defects.clone(),
+            is_previous_version: false,
         }
     }
 
@@ -227,6 +230,7 @@ pub(in crate::boundary::postgres) fn script_template(
         epochs,
         patience: spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get),
         defects: Vec::new(),
+        is_previous_version: false,
     }
 }
 

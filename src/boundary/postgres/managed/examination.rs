@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::backend::{Postgres, install_error};
+use super::{
+    audit::Audit,
+    backend::{Postgres, install_error},
+};
 use crate::{
     api::{GuardMode, LimitName, ShortDuration},
     boundary::{
@@ -15,10 +18,12 @@ use crate::{
             activate, bypass, canary, guard, install, keys, observed, probes, roles_in_use, server,
             session::{ConnectionConfig, Session, sql_error},
             sharing::{self, Sharing},
+            snapshot::{Digests, digest},
             takes,
             template::{Epochs, GuardTemplate},
+            termination,
         },
-        proof::{Bypass, Examination, NamedLimit, Outcome, Probe, ProbeResults, limit_detail},
+        proof::{Examination, NamedLimit, Outcome, Probe, ProbeResults, limit_detail},
         report::{ExamineError, KeepPartial, Report},
     },
     epoch::{Epoch, EpochFloor},
@@ -71,6 +76,7 @@ impl Postgres {
             fence: installed.fence(&self.names),
             ..Examination::begun(Self::PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
         });
+        report.last_claim_at = installed.record.as_ref().and_then(|record| record.last_claim_at);
         let result = self.audit_and_probe(
             (target, since),
             session,
@@ -120,17 +126,23 @@ impl Postgres {
     ) -> Result<(), ExamineError> {
         let examination = &mut report.examination;
         // Audit first, because the installation would hide that a new partition was unguarded until now.
-        let sharing = Sharing::read(session, &self.spec, &installed).await.map_err(bypass::audit_failed)?;
-        examination.bypasses = self
-            .find_bypasses(session, since, template, &installed, &sharing)
+        let facts = self.database.facts(session, since).await.map_err(bypass::audit_failed)?;
+        let audit = Audit::read(session, &facts, template, &self.spec, &installed)
             .await
             .map_err(bypass::audit_failed)?;
+        let findings = digest(&audit.findings(&self.spec));
+        let Audit { bypasses, sharing } = audit;
+        examination.bypasses = bypasses;
         examination.shared = install::conflicting_guard(&session.client, template, &installed.tables).await?;
         examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
         let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
 
+        let kept;
+        let mut template = template;
         if is_sound && installed.differences(template, &self.declaration).is_incomplete {
-            examination.notes.extend(self.install_or_keep(session, template, &installed).await?);
+            kept = self.install_or_keep(session, template, &installed).await?;
+            examination.notes.extend(kept.as_ref().map(earlier_version_note));
+            template = kept.as_ref().unwrap_or(template);
             installed = guard::read(session.reader(), template).await?;
         }
         if let Some(floor) = floor
@@ -142,10 +154,7 @@ impl Postgres {
         }
         installed.require_tables()?;
         keys::require_key_columns(template, &installed).map_err(ExamineError::VoidsProof)?;
-        let poller = &self.database.poller;
-        poller.record_examined(&self.polled(), session, &installed).await.map_err(bypass::audit_failed)?;
-
-        self.inspect_server(session, template, &installed, examination)
+        self.inspect_server(session, template, &installed, findings, examination)
             .await
             .map_err(bypass::audit_failed)?;
         examination.limits.extend(sharing.limit(&self.spec));
@@ -153,6 +162,9 @@ impl Postgres {
             takes::check_execute_privilege(session, template).await?;
         }
         record_guard_state(session, template, &installed, examination).await?;
+        if let Some(record) = &installed.record {
+            report.cannot_terminate = termination::obstacle(session, &self.names, &self.spec, record).await?;
+        }
         if let Some(record) = installed.record.as_ref().filter(|record| record.keys.is_some()) {
             if is_sound {
                 let retention = self.spec.key_retention.map_or(keys::DEFAULT_RETENTION, ShortDuration::get);
@@ -178,51 +190,44 @@ impl Postgres {
         Ok(())
     }
 
-    async fn find_bypasses(
-        &self,
-        session: &Session,
-        since: Instant,
-        template: &GuardTemplate,
-        installed: &guard::InstalledGuard,
-        sharing: &Sharing,
-    ) -> Result<Vec<Bypass>, BackendError> {
-        let facts = self.database.facts(session, since).await?;
-        let mut access = bypass::read(session, &facts, template, &self.spec, installed, None).await?;
-        access.indirect_writes.extend(
-            bypass::unguarded_partitions(session, installed, template, &self.spec.writer_roles).await?,
-        );
-        access.indirect_writes.extend(keys::unordered_epochs(template, installed));
-        sharing.adjust(&self.spec, &mut access);
-        Ok(bypass::findings(&access, &self.spec))
-    }
-
     /// Installs or upgrades the guard. If the server refuses and an earlier version's guard is sufficient,
-    /// keeps that one and returns a note.
+    /// keeps that one and returns the template to examine it with.
     async fn install_or_keep(
         &self,
         session: &mut Session,
         template: &GuardTemplate,
         installed: &guard::InstalledGuard,
-    ) -> Result<Option<String>, BackendError> {
-        // An earlier version cannot detect whether the application uses an exempt role.
-        let is_optional = installed.is_usable_earlier_version(template)
-            && (self.mode == GuardMode::Observe || self.spec.exempt_roles.is_empty());
-        let note = "the guard is from an earlier version: apply the output of `fencedlock guard print` again";
-        match self.install(session, template).await {
-            Err(BackendError::Refused(_)) if is_optional => Ok(Some(note.to_owned())),
-            result => result.map(|()| None),
-        }
+    ) -> Result<Option<GuardTemplate>, BackendError> {
+        let refusal = match self.install(session, template).await {
+            Err(refusal @ BackendError::Refused(_)) => refusal,
+            result => return result.map(|()| None),
+        };
+        let previous = template.previous_version();
+        let is_previous_complete = !guard::read(session.reader(), &previous)
+            .await?
+            .differences(&previous, &self.declaration)
+            .is_incomplete;
+        // The versions before it cannot detect whether the application uses an exempt role.
+        let is_usable = is_previous_complete
+            || installed.is_usable_earlier_version(template)
+                && (self.mode == GuardMode::Observe || self.spec.exempt_roles.is_empty());
+        if is_usable { Ok(Some(previous)) } else { Err(refusal) }
     }
 
-    /// Adds the server's identity, durability and limits to `examination`.
+    /// Adds the server's identity, durability and limits to `examination`, and tells the poller what was examined.
+    /// `findings` is the digest of the audit.
     async fn inspect_server(
         &self,
         session: &Session,
         template: &GuardTemplate,
         installed: &guard::InstalledGuard,
+        findings: String,
         examination: &mut Examination,
     ) -> Result<(), BackendError> {
+        let guard = self.polled().snapshot(session, installed).await?.digests;
         let server = server::inspect(session, installed).await?;
+        let examined = Digests { audit: Some(findings), server: Some(digest(&server.risks)), ..guard };
+        self.database.poller.record_examined(&self.names.boundary, examined);
         examination.server = server.identity;
         examination.not_durable = server.not_durable;
         examination.limits = server.limits;
@@ -349,6 +354,17 @@ impl Postgres {
             }
         }
     }
+}
+
+/// Says what an earlier version's guard lacks, and how to upgrade it.
+fn earlier_version_note(template: &GuardTemplate) -> String {
+    let snapshots =
+        if template.has_keys() { "" } else { " and admits an owner whose snapshot is older than its epoch" };
+    format!(
+        "the guard is from an earlier version, which records no time of the last claim{snapshots}: apply the output \
+         of `fencedlock guard print{}` again",
+        template.epochs.print_flag()
+    )
 }
 
 /// Adds the guard's hash, fence and refusal counts to `examination`.

@@ -1,5 +1,6 @@
 //! The backend for a guard that the operator installs.
 
 mod activation;
+mod audit;
 pub(super) mod backend;
 mod examination;

@@ -5,7 +5,9 @@ with recursive
     select distinct r.oid from pg_roles w join pg_roles r on r.oid = w.oid or not w.rolsuper and pg_has_role(w.oid, r.oid, 'MEMBER')
     where w.rolname::text = any($1)),
   user_schema as materialized (
-    select oid, nspname::text from pg_namespace where nspname !~ '^pg_' and nspname not in ('information_schema', $2)),
+    select oid, nspname::text from pg_namespace where nspname !~ '^pg_' and nspname not in ('information_schema', $2)
+      -- The proof of a conditional update creates these for a moment.
+      and nspname !~ '^fencedlock_copy_.*_tables$'),
   writable(oid) as (
     select c.oid from pg_class c join user_schema s on s.oid = c.relnamespace
     where case

@@ -35,6 +35,7 @@ create sequence if not exists @schema@.@refused_takes@ no cycle;  -- takes that 
 create sequence if not exists @schema@.@last_login@ minvalue -9223372036854775808;
 create sequence if not exists @schema@.@writer_seen@ minvalue -9223372036854775808;
 create sequence if not exists @schema@.@exempt_seen@ minvalue -9223372036854775808;
+create sequence if not exists @schema@.@last_claim@;  -- when a writer role last used a valid claim, in seconds since 1970
 create table if not exists @schema@.@seen@ (role text not null, application text not null, claim text, at timestamptz not null);
 do $do$
 begin
