@@ -7,9 +7,9 @@ use serde_json::json;
 
 use crate::{common::eventually, support::*};
 
-/// Moves the fence ten times while two workers write. Returns the number of rows that appeared for an epoch
-/// after its successor's activation had returned.
-async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64) -> u64 {
+/// Moves the fence ten times while two workers write, each pausing for some seconds before it commits. Returns
+/// the number of rows that appeared for an epoch after its successor's activation had returned.
+async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64, pause: f32) -> u64 {
     activate(backend, first).await;
     let (epoch, has_written) = (Cell::new(first), Cell::new(0));
     let write = async || {
@@ -18,8 +18,9 @@ async fn late_rows(server: &Server, backend: &MySql, level: &str, first: u64) ->
         while epoch.get() != 0 {
             let mine = epoch.get();
             session.claim(&claim(mine)).await;
-            let sql =
-                format!("start transaction; insert into app.t (v) values ('{mine}'); do sleep(0.01); commit");
+            let sql = format!(
+                "start transaction; insert into app.t (v) values ('{mine}'); do sleep({pause}); commit"
+            );
             match session.code(&sql).await {
                 OK => has_written.set(has_written.get().max(mine)),
                 code => assert_eq!((code, session.code("rollback").await), (NOT_OWNER, OK)),
@@ -51,14 +52,15 @@ async fn no_row_is_late_at_any_isolation_level() {
     let server = Server::new();
     let patient = server.backend(&boundary("Enforce", json!({"patience": "5m"})));
     for (index, level) in (0..).zip(ISOLATION_LEVELS) {
-        assert_eq!(late_rows(&server, &patient, level, 1 + index * 11).await, 0, "{level}");
+        assert_eq!(late_rows(&server, &patient, level, 1 + index * 11, 0.01).await, 0, "{level}");
     }
 
     let defective = patient.with_defect(" lock in share mode", "");
     let mut first = 100;
     eventually("a late row without the lock", async || {
         first += 11;
-        late_rows(&server, &defective, "read committed", first).await > 0
+        // A row is late only if its pause outlasts the rest of the activation.
+        late_rows(&server, &defective, "read committed", first, 0.3).await > 0
     })
     .await;
 }
