@@ -7,6 +7,9 @@ from pathlib import Path
 
 from surface import EXHAUSTIVE, HIDDEN, Api, Surface
 
+# The only release whose CRD types have gained fields and variants. Later ones accept no exception.
+RELEASE_WITH_EXCEPTIONS = "76ee653"
+
 
 def breaking_changes(released: Api, current: Api) -> Iterator[str]:
     """One line for each change that can stop a caller from compiling, and for each newly hidden item."""
@@ -24,9 +27,11 @@ def breaking_changes(released: Api, current: Api) -> Iterator[str]:
             yield f"added {path}"
 
 
-def problems(changes: set[str], exceptions: str) -> list[str]:
-    """Only additions to the CRD types and hidden items can be excepted, and each exception must be in use."""
+def problems(release: str, changes: set[str], exceptions: str) -> list[str]:
+    """Only additions to the CRD types and hidden items can be excepted, only for one release, and each exception must be in use."""
     listed = {line for line in exceptions.splitlines() if line and not line.startswith("#")}
+    if release != RELEASE_WITH_EXCEPTIONS:
+        return sorted(changes) + [f"this release accepts no exception: {line}" for line in sorted(listed)]
     allowed = {line for line in listed if line.startswith(("added api::", "hidden "))}
     return sorted(changes - allowed) + [f"unused exception: {line}" for line in sorted(listed - changes)]
 
@@ -44,8 +49,8 @@ def main(command: str, rustdoc_json: str) -> None:
         released = json.loads(file.read_bytes())
         changes = set(breaking_changes(released, Surface(crate, released).api))
         exceptions = file.with_name("api-exceptions.txt")
-        if found := problems(changes, exceptions.read_text()):
-            sys.exit("\n  ".join([f"api: incompatible with {file.parent.name}; undo these changes, or see {exceptions}:", *found]))
+        if found := problems(file.parent.name, changes, exceptions.read_text() if exceptions.exists() else ""):
+            sys.exit("\n  ".join([f"api: incompatible with {file.parent.name}; undo these changes, and add new CRD fields through api::Extended:", *found]))
         print(f"api: {len(released)} paths of {file.parent.name} are compatible, with {len(changes)} listed exceptions")
 
 

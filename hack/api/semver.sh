@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs cargo-semver-checks against each released commit that has an api-exceptions.txt, and fails on any finding that the file does not list.
-# Needs the git history.
+# Runs cargo-semver-checks against each released commit that has an api.json, and fails on any finding that its api-exceptions.txt does not list.
+# `make test-api` allows that file only for 76ee653. Needs the git history.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -21,8 +21,8 @@ git ls-files -z --cached --others --exclude-standard | tar --create --null --fil
 find "$current/src" -name '*.rs' -exec sed -i -E 's/#!?\[doc\(hidden\)\]//' {} +
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$PWD/target}
 
-for exceptions in tests/compat/*/api-exceptions.txt; do
-  commit=$(basename "${exceptions%/*}")
+for api in tests/compat/*/api.json; do
+  commit=$(basename "${api%/*}") exceptions=${api%/*}/api-exceptions.txt
   # --baseline-rev fails on the symlink cycle that a CLI test needs.
   baseline=$(mktemp -d -p "$work")
   git archive "$commit" -- ':!tests/cli/' | tar --extract --directory "$baseline"
@@ -33,8 +33,8 @@ for exceptions in tests/compat/*/api-exceptions.txt; do
   # A finding is a line such as "field Observed.writers in FILE:LINE" or "variant LimitName:WriterNotSeen in FILE:LINE".
   findings=$(awk '/^--- / { is_list = 0 } is_list && NF; /^Failed in:/ { is_list = 1 }' <<< "$report" |
     sed -E 's/^ *(field|variant) (\w+)[.:]+(\w+) in .*\/src\/api\/.*/added api::\2::\3/')
-  if [ -z "$findings" ] || grep --invert-match --line-regexp --fixed-strings --file "$exceptions" <<< "$findings" >&2; then
-    printf '%s\nsemver: the check against %s failed, or has findings that %s does not list\n' "$report" "$commit" "$exceptions" >&2
+  if [ -z "$findings" ] || [ ! -e "$exceptions" ] || grep --invert-match --line-regexp --fixed-strings --file "$exceptions" <<< "$findings" >&2; then
+    printf '%s\nsemver: the check against %s failed, or has findings that are no listed exceptions\n' "$report" "$commit" >&2
     exit 1
   fi
   echo "semver: all $(wc -l <<< "$findings") findings against $commit are listed in $exceptions"

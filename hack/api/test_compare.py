@@ -48,6 +48,18 @@ class CompareTest(unittest.TestCase):
 
     def test_only_crd_additions_and_hidden_items_can_be_excepted(self) -> None:
         changes = {"added api::S::a", "hidden page", "added client::S::a", "removed api::T"}
-        self.assertEqual(problems(changes, "\n".join(changes)), ["added client::S::a", "removed api::T"])
-        self.assertEqual(problems(changes, "# none"), sorted(changes))
-        self.assertEqual(problems(set(), "hidden page"), ["unused exception: hidden page"])
+        self.assertEqual(problems("76ee653", changes, "\n".join(changes)), ["added client::S::a", "removed api::T"])
+        self.assertEqual(problems("76ee653", changes, "# none"), sorted(changes))
+        self.assertEqual(problems("76ee653", set(), "hidden page"), ["unused exception: hidden page"])
+
+    def test_later_releases_accept_no_added_field_or_variant(self) -> None:
+        before = "pub mod api { pub struct S {} pub enum E { A } }"
+        released = Surface(document([before])).api
+        current = Surface(document([before.replace("{}", "{ pub a: u8 }").replace("A", "A, B")]), released).api
+        changes = {line.replace("case0::", "") for line in breaking_changes(released, current)}
+        added = ["added api::E::B", "added api::S::a"]
+        self.assertEqual(problems("76ee653", changes, "\n".join(added)), [])
+        for release in ["5c6c9cb", "any later one"]:
+            self.assertEqual(problems(release, changes, ""), added)
+            self.assertEqual(problems(release, changes, "\n".join(added)), added + [f"this release accepts no exception: {line}" for line in added])
+            self.assertEqual(problems(release, set(), ""), [])
