@@ -21,7 +21,7 @@ pub fn versions() -> Vec<StoredVersion> {
         .unwrap()
         .map(|entry| entry.unwrap().path());
     let stored = all
-        .filter(|path| path.join("locks.yaml").exists())
+        .filter(|path| path.is_dir())
         .map(|dir| StoredVersion { version: dir.file_name().unwrap().to_str().unwrap().to_owned(), dir });
     let versions: Vec<_> = stored.collect();
     assert!(!versions.is_empty(), "tests/compat has no version");
@@ -30,9 +30,10 @@ pub fn versions() -> Vec<StoredVersion> {
 
 /// The stored version of a commit.
 pub fn version(commit: &str) -> StoredVersion {
-    let dir = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat")).join(commit);
-    assert!(dir.is_dir(), "{commit} is not stored");
-    StoredVersion { version: commit.to_owned(), dir }
+    versions()
+        .into_iter()
+        .find(|stored| stored.version == commit)
+        .unwrap_or_else(|| panic!("{commit} is not stored"))
 }
 
 impl StoredVersion {

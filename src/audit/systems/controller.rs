@@ -3,10 +3,11 @@
 use serde::Deserialize;
 use serde_json::json;
 
+use super::definition::NameTemplates;
 use crate::api::{LimitName, WriteException};
 
 /// A controller and its requirements for a boundary of type ServiceAccount.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(in crate::audit) struct KnownController {
@@ -14,8 +15,8 @@ pub(in crate::audit) struct KnownController {
     pub(in crate::audit) name: String,
     /// The trailing path segments of its images.
     pub(super) images: Vec<String>,
-    /// The default name of its Lease, which identifies it even if the image was renamed.
-    pub(super) lease: Option<String>,
+    /// The default names of its Leases, which identify it even if the image was renamed.
+    pub(super) lease: Option<NameTemplates>,
     /// Its effects outside the API server, as a clause that follows its name.
     pub(super) effects: Option<String>,
     /// The objects that its replicas write without being the leader.
@@ -91,7 +92,8 @@ impl KnownController {
                 self.images.iter().filter_map(|suffix| repository.strip_suffix(suffix.as_str()));
             prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('/'))
         };
-        (lease.is_some() && self.lease.as_deref() == lease) || images.iter().any(is_own)
+        let mut leases = self.lease.iter().flat_map(NameTemplates::all);
+        leases.any(|name| Some(name.as_str()) == lease) || images.iter().any(is_own)
     }
 
     /// Describes the controller's effects outside the API server, if it has any.

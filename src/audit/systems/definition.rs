@@ -54,23 +54,6 @@ pub(in crate::audit) struct ChartContainer {
     pub(in crate::audit) values: Option<String>,
 }
 
-impl System {
-    /// Takes the entries of `controllers`. Without any, each lock with `boundary: External` implies one.
-    pub(super) fn take_controllers(&mut self) -> Vec<KnownController> {
-        if !self.controllers.is_empty() {
-            return std::mem::take(&mut self.controllers);
-        }
-        let implied = |lock: &LockEntry| KnownController {
-            name: self.name.clone(),
-            images: lock.when.iter().filter_map(|condition| condition.image.clone()).collect(),
-            lease: lock.name.as_ref().and_then(|names| names.all().last().cloned()),
-            effects: Some("acts on systems outside the API server".to_owned()),
-            ..KnownController::default()
-        };
-        self.locks.iter().filter(|lock| lock.boundary == Some(BoundaryType::External)).map(implied).collect()
-    }
-}
-
 /// A match condition. Every field that is set must match.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -129,6 +112,7 @@ pub(super) struct LockEntry {
     #[serde(default)]
     pub(super) session: bool,
     /// The type of store that the owners write to, if it differs from what the lock's kind implies.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
     pub(super) boundary: Option<BoundaryType>,
 }
 

@@ -117,9 +117,19 @@ pub(crate) fn external_effects(images: &[String], lease: Option<&str>) -> Vec<St
     effects.into_iter().collect()
 }
 
+/// Says what is not known about a controller that has no entry in `controllers`. `None` if it has one.
+pub(crate) fn unknown_effects(images: &[String], lease: Option<&str>) -> Option<&'static str> {
+    catalog().controllers(images, lease).is_empty().then_some(
+        "fencedlock does not know this controller, and fences only its writes to this cluster's API server. If it \
+         also changes something else, such as a cloud, a database or another cluster, add a WriteBoundary of type \
+         External to its lock",
+    )
+}
+
 impl SystemCatalog {
     fn new(mut systems: Vec<System>) -> Self {
-        let controllers = systems.iter_mut().flat_map(System::take_controllers).collect();
+        let controllers =
+            systems.iter_mut().flat_map(|system| std::mem::take(&mut system.controllers)).collect();
         let mut signs = SignIndex::default();
         let mut entries = Vec::new();
         let mut keys = BTreeSet::new();

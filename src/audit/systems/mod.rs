@@ -15,8 +15,8 @@ mod tests;
 
 pub(super) use controller::{KnownController, image_repository};
 pub(super) use definition::{ChartContainer, ResolvedName, SystemLock};
-pub(crate) use index::external_effects;
 pub(super) use index::{ContainerMatch, SingleInstance, WorkloadName, catalog};
+pub(crate) use index::{external_effects, unknown_effects};
 pub(super) use settings_file::{flatten_value, for_each_entry};
 pub(super) use signs::{SignSet, SignSources};
 pub(crate) use source_pattern::{Argument, Language, SourcePattern};

@@ -245,7 +245,11 @@ fn external_effects_are_found_by_image_or_default_lease_name() {
         ("renamed", Some("cert-manager-controller"), Some("ACME")),
         ("karpenter/controller", Some("other"), Some("instances")),
         ("sig-storage/csi-attacher:v4", None, Some("CSI driver")),
-        ("autoscaling/cluster-autoscaler", None, Some("outside the API server")),
+        ("autoscaling/cluster-autoscaler", None, Some("node groups")),
+        ("cluster-api/cluster-api-controller:v1.10.0", None, Some("workload clusters")),
+        ("cluster-api/kubeadm-bootstrap-controller", None, Some("bootstrap tokens")),
+        ("gardener/resource-manager", None, Some("another cluster")),
+        ("renamed", Some("plndr-svcs-lock"), Some("ARP")),
         ("my-cert-manager-controller", None, None),
         ("jetstack/cert-manager-cainjector", None, None),
         ("kube-scheduler", Some("kube-scheduler"), None),
@@ -294,8 +298,22 @@ fn controller_entries_use_the_images_and_leases_of_their_locks() {
         let leases: Vec<_> = locks.iter().flat_map(|lock| &lock.name).flat_map(NameTemplates::all).collect();
         for controller in &controllers {
             assert!(controller.images.iter().all(|image| images.contains(&image)), "{name}.yaml: images");
-            assert!(controller.lease.iter().all(|lease| leases.contains(&lease)), "{name}.yaml: lease");
+            let mut own_leases = controller.lease.iter().flat_map(NameTemplates::all);
+            assert!(own_leases.all(|lease| leases.contains(&lease)), "{name}.yaml: lease");
             assert!(controller.read.starts_with("https://"), "{name}.yaml: read");
+        }
+    }
+}
+
+/// The reference lists such a lock as fenced by `External`, so the operator must know its effects too.
+#[test]
+fn each_election_with_an_external_boundary_has_a_controller_with_effects() {
+    for (name, file) in FILES {
+        let System { locks, .. } = parse_with_examples(name, file).unwrap().0;
+        let elections =
+            locks.iter().filter(|lock| lock.lock == "Lease" && lock.boundary == Some(BoundaryType::External));
+        for image in elections.flat_map(|lock| &lock.when).flat_map(|when| &when.image) {
+            assert!(!external_effects(std::slice::from_ref(image), None).is_empty(), "{name}.yaml: {image}");
         }
     }
 }

@@ -12,7 +12,7 @@ controllers:
 - name: Argo Workflows
   images: [workflow-controller]
   lease: workflow-controller
-  effects: writes archived workflows and offloaded node status to an SQL database, if one is configured
+  effects: writes archived workflows, offloaded node status and semaphores to an SQL database, if one is configured
   notes: [Workflow pods must use a different account than the controller.]
   read: https://github.com/argoproj/argo-workflows/tree/f016ad89eb269d282aec06dc491c29f396a38df4/workflow
 charts:

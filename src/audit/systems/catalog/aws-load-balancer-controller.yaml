@@ -14,6 +14,12 @@ locks:
   boundary: External
   name: ["{flag --leader-election-id}", "{flag --election-id}"]
   namespace: ["{flag --leader-election-namespace}", "{flag --election-namespace}"]
+controllers:
+- name: AWS Load Balancer Controller
+  images: [aws-load-balancer-controller, aws-alb-ingress-controller]
+  lease: aws-load-balancer-controller-leader
+  effects: changes load balancers, their targets and security groups through the AWS API
+  read: https://github.com/kubernetes-sigs/aws-load-balancer-controller/tree/225f44568848eb25f13e304a5f1cc68c0cd9415d/pkg
 charts:
   aws-load-balancer-controller: [{image: aws-load-balancer-controller}]
 examples:

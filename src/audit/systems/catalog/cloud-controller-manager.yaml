@@ -31,6 +31,25 @@ locks:
   name: ccm
   namespace: kube-system
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: cloud-controller-manager
+  images:
+  - cloud-controller-manager
+  - aws-cloud-controller-manager
+  - azure-cloud-controller-manager
+  - cloud-provider-vsphere
+  - digitalocean-cloud-controller-manager
+  - hcloud-cloud-controller-manager
+  - kubevirt-cloud-controller-manager
+  - linode-cloud-controller-manager
+  - openstack-cloud-controller-manager
+  - scaleway-cloud-controller-manager
+  - vultr-cloud-controller-manager
+  - acs/cloud-controller-manager-amd64
+  lease: [cloud-controller-manager, ccm]
+  effects: changes load balancers and routes through the cloud provider's API
+  notes: [Only the shared framework was read.]
+  read: https://github.com/kubernetes/cloud-provider/tree/46666112f47d004d76fb91406104f94e6a504b2f/controllers
 charts:
   aws-cloud-controller-manager: [{image: aws-cloud-controller-manager}]
   hcloud-cloud-controller-manager: [{image: hcloud-cloud-controller-manager}]

@@ -18,7 +18,7 @@ controllers:
 - name: CloudNativePG
   images: [cloudnative-pg/cloudnative-pg]
   lease: db9c8771.cnpg.io
-  effects: calls the database pods directly to start backups and to upgrade their instance managers
+  effects: calls the database pods directly to start and stop backups, to archive WAL and to upgrade their instance managers
   exceptions:
   - resource: secrets
     namespaced: true

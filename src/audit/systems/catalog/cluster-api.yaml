@@ -19,6 +19,22 @@ locks:
   boundary: External
   times: {lease: 60s, renew: 40s, retry: 5s}
   default: false
+controllers:
+- name: Cluster API
+  images: [cluster-api-controller]
+  lease: controller-leader-election-capi
+  effects: drains and deletes nodes and applies ClusterResourceSets in workload clusters, and calls runtime extensions
+  read: https://github.com/kubernetes-sigs/cluster-api/tree/ae7ff047db499ac3858ade268ba38db8c9f128bb/core/reconcilers
+- name: Cluster API kubeadm bootstrap provider
+  images: [kubeadm-bootstrap-controller]
+  lease: kubeadm-bootstrap-manager-leader-election-capi
+  effects: creates and refreshes bootstrap tokens in workload clusters
+  read: https://github.com/kubernetes-sigs/cluster-api/tree/ae7ff047db499ac3858ade268ba38db8c9f128bb/bootstrap/kubeadm/reconcilers/kubeadmconfig
+- name: Cluster API kubeadm control plane provider
+  images: [kubeadm-control-plane-controller]
+  lease: kubeadm-control-plane-manager-leader-election-capi
+  effects: writes to workload clusters, removes their etcd members and moves their etcd leader
+  read: https://github.com/kubernetes-sigs/cluster-api/tree/ae7ff047db499ac3858ade268ba38db8c9f128bb/controlplane/kubeadm/pkg
 examples:
 - finds: ["Deployment capi-controller-manager: Lease capi-system/controller-leader-election-capi"]
   manifest: |

@@ -10,6 +10,13 @@ locks:
   namespace: ["{flag --namespace}", kube-system]
   identity: host name
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: Cluster Autoscaler
+  images: [cluster-autoscaler]
+  lease: cluster-autoscaler
+  effects: resizes node groups through the cloud provider's API
+  notes: [Only the provider for AWS was read.]
+  read: https://github.com/kubernetes/autoscaler/blob/55c37cd5eb550756c5ccc5a89e9068d77797e575/cluster-autoscaler/cloudprovider/aws/aws_cloud_provider.go
 charts:
   cluster-autoscaler: [{image: cluster-autoscaler}]
 examples:

@@ -54,7 +54,7 @@ controllers:
 - name: Flux kustomize-controller
   images: [fluxcd/kustomize-controller]
   lease: kustomize-controller-leader-election
-  effects: writes to other clusters, if a Kustomization sets spec.kubeConfig
+  effects: posts events to notification-controller, and writes to other clusters if a Kustomization sets spec.kubeConfig
   limits: [OtherIdentitiesNotFenced, WritesNotCovered]
   hostsOperator: true
   notes: [It impersonates the account in `spec.serviceAccountName`. Those writes are not fenced.]
@@ -62,7 +62,7 @@ controllers:
 - name: Flux helm-controller
   images: [fluxcd/helm-controller]
   lease: helm-controller-leader-election
-  effects: writes to other clusters, if a HelmRelease sets spec.kubeConfig
+  effects: posts events to notification-controller, and writes to other clusters if a HelmRelease sets spec.kubeConfig
   limits: [OtherIdentitiesNotFenced, WritesNotCovered]
   hostsOperator: true
   notes: [It impersonates the account in `spec.serviceAccountName`. Those writes are not fenced.]
@@ -70,20 +70,20 @@ controllers:
 - name: Flux source-controller
   images: [fluxcd/source-controller]
   lease: source-controller-leader-election
+  effects: stores and serves the artifacts that other controllers apply, and posts events to notification-controller
   limits: [OtherIdentitiesNotFenced]
   hostsOperator: true
-  notes: [Only its RBAC was read.]
-  read: https://github.com/fluxcd/flux2/blob/da2d22d3690191a315822612085f424e4133b06a/manifests/rbac/controller.yaml
+  read: https://github.com/fluxcd/source-controller/blob/39b711b111fa906c3db0a424e252a5d12e48646d/main.go
 - name: Flux image-reflector-controller
   images: [fluxcd/image-reflector-controller]
   lease: image-reflector-controller-leader-election
+  effects: posts events to notification-controller
   limits: [OtherIdentitiesNotFenced]
-  notes: [Only its RBAC was read.]
-  read: https://github.com/fluxcd/flux2/blob/da2d22d3690191a315822612085f424e4133b06a/manifests/rbac/controller.yaml
+  read: https://github.com/fluxcd/image-reflector-controller/blob/debe2aaa3a98ad3ca69e178638402a5a0feec4a6/main.go
 - name: Flux image-automation-controller
   images: [fluxcd/image-automation-controller]
   lease: image-automation-controller-leader-election
-  effects: pushes commits to Git repositories
+  effects: pushes commits to Git repositories, and posts events to notification-controller
   limits: [OtherIdentitiesNotFenced]
   read: https://github.com/fluxcd/image-automation-controller/blob/d36e2ea07a3973a0e8ace7678d933a89b76f9dda/internal/source/source.go
 - name: Flux notification-controller

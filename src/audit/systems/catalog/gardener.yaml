@@ -28,6 +28,22 @@ locks:
   lock: Lease
   name: gardener-resource-manager
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: gardenlet
+  images: [gardener/gardenlet]
+  lease: gardenlet-leader-election
+  effects: writes to the garden cluster and to shoot clusters
+  read: https://github.com/gardener/gardener/blob/b312835d1784c3628983205c05452b2eaa95b645/cmd/gardenlet/app/app.go
+- name: Gardener operator
+  images: [gardener/operator]
+  lease: gardener-operator-leader-election
+  effects: writes to the virtual garden cluster
+  read: https://github.com/gardener/gardener/blob/b312835d1784c3628983205c05452b2eaa95b645/cmd/gardener-operator/app/app.go
+- name: Gardener resource manager
+  images: [gardener/resource-manager]
+  lease: gardener-resource-manager
+  effects: writes to another cluster, if targetClientConnection is configured
+  read: https://github.com/gardener/gardener/blob/b312835d1784c3628983205c05452b2eaa95b645/cmd/gardener-resource-manager/app/app.go
 examples:
 - finds: ["Deployment gardenlet: Lease garden/gardenlet-leader-election"]
   manifest: |

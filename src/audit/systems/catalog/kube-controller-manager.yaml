@@ -16,7 +16,7 @@ controllers:
   - It must use its pod's token. kubeadm's static pod uses a client certificate and cannot be fenced.
   - With `--use-service-account-credentials`, its controllers write as other accounts (`OtherIdentitiesNotFenced`).
   - Calls to FlexVolume drivers are not fenced.
-  read: https://github.com/kubernetes/kubernetes/blob/v1.37.2/cmd/kube-controller-manager/app/controllermanager.go
+  read: https://github.com/kubernetes/kubernetes/tree/v1.37.2/cmd/kube-controller-manager/app
   run: "v1.37.2, ReplicaSet controller: a stalled leader made 0 stale writes with the guard and 35 without"
 examples:
 - finds: ["Pod kube-controller-manager: Lease kube-system/kube-controller-manager"]

@@ -20,6 +20,12 @@ locks:
   lock: Lease
   boundary: External
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: kube-vip
+  images: [kube-vip, kube-vip-iptables]
+  lease: [plndr-cp-lock, plndr-svcs-lock]
+  effects: adds virtual IP addresses to its node, and announces them with ARP or BGP
+  read: https://github.com/kube-vip/kube-vip/blob/bee5cfe4a249e6cb0859c0483028066066d49d4a/pkg/cluster/service.go
 examples:
 - finds:
   - "DaemonSet kube-vip: Lease kube-system/plndr-cp-lock"

@@ -6,6 +6,30 @@ locks:
   lock: Lease
   name: c1f6bfd2.kueue.x-k8s.io
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: Kueue
+  images: [kueue/kueue]
+  lease: c1f6bfd2.kueue.x-k8s.io
+  effects: creates and deletes workloads in other clusters, if MultiKueue is configured
+  exceptions:
+  - resource: secrets
+    namespaced: true
+    names: [kueue-webhook-server-cert]
+    reason: every replica maintains the webhook certificate, starting before the election
+  - group: admissionregistration.k8s.io
+    resource: mutatingwebhookconfigurations
+    names: [kueue-mutating-webhook-configuration]
+    reason: every replica injects the CA bundle, starting before the election
+  - group: admissionregistration.k8s.io
+    resource: validatingwebhookconfigurations
+    names: [kueue-validating-webhook-configuration]
+    reason: every replica injects the CA bundle, starting before the election
+  - group: apiextensions.k8s.io
+    resource: customresourcedefinitions
+    names: [clusterqueues.kueue.x-k8s.io, cohorts.kueue.x-k8s.io, localqueues.kueue.x-k8s.io, multikueueclusters.kueue.x-k8s.io, workloads.kueue.x-k8s.io]
+    reason: every replica injects the CA bundle, starting before the election
+  notes: [Without these exceptions no new pod becomes ready. Their names assume an installation named `kueue`.]
+  read: https://github.com/kubernetes-sigs/kueue/tree/ff69552e79ad21652c36caa97038382e55625cf7/pkg
 charts:
   kueue: [{image: kueue/kueue, values: controllerManager}]
 examples:

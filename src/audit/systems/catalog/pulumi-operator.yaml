@@ -8,6 +8,12 @@ locks:
   boundary: External
   times: {lease: 60s, renew: 45s, retry: 10s}
   default: false
+controllers:
+- name: Pulumi Kubernetes Operator
+  images: [pulumi/pulumi-kubernetes-operator]
+  lease: operator.pulumi.com
+  effects: calls workspace pods directly to update and destroy stacks
+  read: https://github.com/pulumi/pulumi-kubernetes-operator/blob/475dbc6c9d34ccab38ba1d3b16c924dd8a1c59b1/operator/internal/controller/auto/update_controller.go
 examples:
 - finds: ["Deployment controller-manager: Lease pulumi/operator.pulumi.com"]
   manifest: |

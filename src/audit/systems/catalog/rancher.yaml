@@ -14,6 +14,12 @@ locks:
   lock: Lease
   name: rancher-webhook-leader
   times: {lease: 15s, renew: 10s, retry: 2s}
+controllers:
+- name: Rancher
+  images: [rancher/rancher]
+  lease: cattle-controllers
+  effects: runs controllers that write to downstream clusters
+  read: https://github.com/rancher/rancher/blob/59bd052e44553e77e5c570b84ed4a24dfa7b44ab/pkg/clustermanager/manager.go
 charts:
   rancher: [{image: rancher/rancher}]
 examples:

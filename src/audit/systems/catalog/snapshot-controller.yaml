@@ -9,6 +9,11 @@ locks:
   identity: host name
   times: {lease: 15s, renew: 10s, retry: 5s}
   default: false
+controllers:
+- name: CSI snapshot controller
+  images: [snapshot-controller]
+  lease: snapshot-controller-leader
+  read: https://github.com/kubernetes-csi/external-snapshotter/tree/afb2f0d85e00e40cda621549d56fda11ccd3558b/pkg/common-controller
 charts:
   snapshot-controller: [{image: snapshot-controller, args: [--leader-election], values: controller}]
 examples:

@@ -19,6 +19,12 @@ locks:
   - "lock-tfstate-{config workspace}-{name}"
   - "lock-tfstate-default-{name}"
   boundary: External
+controllers:
+- name: Tofu Controller
+  images: [flux-iac/tofu-controller, weaveworks/tf-controller]
+  lease: 1953de50.contrib.fluxcd.io
+  effects: calls runner pods directly to apply plans and to destroy infrastructure
+  read: https://github.com/flux-iac/tofu-controller/blob/4cb9876f84af6e2bffc611f946371e5bc5c94ff9/controllers/tf_controller_apply.go
 examples:
 - finds: ["Deployment tofu-controller: Lease flux-system/1953de50.contrib.fluxcd.io", "Terraform network: Lease shop/lock-tfstate-default-network"]
   manifest: |
