@@ -8,7 +8,7 @@ use super::{
     facts::Facts,
     lock::{Lock, add_apply_step},
     output::Output,
-    patch, rbac,
+    patch, rbac, schedule,
 };
 use crate::boundary::catalogue::Catalogue;
 
@@ -61,7 +61,9 @@ pub(super) fn plan(
             )));
         }
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
-        boundary_lines = database::plan(&lock, &boundary, secret, catalogue, choices, &mut output)?;
+        let claim_interval = schedule::expected_claim_interval(&facts.workload);
+        boundary_lines =
+            database::plan(&lock, &boundary, secret, claim_interval, catalogue, choices, &mut output)?;
         permissions.push_str(&rbac::secret_reader(
             &lock,
             &format!("{own_name}-db"),

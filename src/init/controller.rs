@@ -9,7 +9,10 @@ use super::{
     lock::{Lock, add_apply_step},
     output::Output,
 };
-use crate::{audit::inventory::scaffold_boundary::Controller, text::yaml_quoted};
+use crate::{
+    audit::{inventory::scaffold_boundary::Controller, systems::unknown_effects},
+    text::yaml_quoted,
+};
 
 const VALUES: &str = "helm-values.yaml";
 
@@ -64,6 +67,7 @@ pub(super) fn plan(
         ));
     }
     output.notes.extend(boundaries.advice);
+    output.notes.extend(unknown_effects(controller.images, controller.lease).map(|note| format!("{note}.")));
     output.step(
         format!("As the operator's administrator, enrol the ServiceAccount. Keep the entry of {VALUES} in your values."),
         format!(

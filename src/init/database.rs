@@ -10,7 +10,7 @@ use super::{
     tables::{Proposal, propose},
 };
 use crate::{
-    api::WriteBoundary,
+    api::{ShortDuration, WriteBoundary},
     audit::inventory::scaffold_boundary::boundary_head,
     boundary::{catalogue::Catalogue, manual_guard::SetupRequest, manual_guards},
     manifests::parse_value,
@@ -65,6 +65,7 @@ pub(super) fn plan(
     lock: &Lock<'_>,
     boundary: &str,
     secret: &str,
+    claim_interval: Option<ShortDuration>,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
     output: &mut Output,
@@ -83,6 +84,14 @@ pub(super) fn plan(
         DatabaseType::Postgres => roles_sql(role, &proposal),
         DatabaseType::MySql => setup_script(lock, boundary, &lines[1..].join("\n"), role)?,
     };
+    // Only with `sharedWith` can a write pass without a claim.
+    if let Some(interval) = claim_interval.filter(|_| !proposal.shared_with.is_empty()) {
+        lines.extend([
+            "  # The schedule's longest gap, plus a margin. After this long without a claim, the lock is Unproven.".to_owned(),
+            "  # A job that sometimes writes nothing needs a longer value.".to_owned(),
+            format!("  expectClaimsEvery: {interval}"),
+        ]);
+    }
     let settings =
         format!("namespace={} secret={secret} role={role}\nkube() {{ {}", lock.namespace, choices.kubectl());
     output.files.push(("roles.sql", sql));

@@ -3,7 +3,8 @@
 //! `gather` reads objects from files or a cluster, and `facts` extracts what concerns the workload. Start
 //! with [`plan`], which is pure: it turns those facts and the user's `choices` into the `output`, or into the
 //! next question. `controller` handles a workload that elects a leader. `command` handles any other, with
-//! `patch`, `rbac` and `database`; `tables` proposes its tables and roles.
+//! `patch`, `rbac` and `database`; `tables` proposes its tables and roles, and `schedule` how often claims
+//! are expected.
 
 mod choices;
 mod command;
@@ -17,6 +18,7 @@ mod output;
 mod patch;
 mod plan;
 mod rbac;
+mod schedule;
 mod tables;
 #[cfg(test)]
 mod tests;

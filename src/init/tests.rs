@@ -156,6 +156,33 @@ fn each_kind_of_workload_is_patched() {
 }
 
 #[test]
+fn a_running_cronjob_on_shared_tables_expects_claims() {
+    for database_type in [DatabaseType::Postgres, DatabaseType::MySql] {
+        for (is_suspended, shared_with, expected) in
+            [(false, Some("web"), json!("30h")), (true, Some("web"), Value::Null), (false, None, Value::Null)]
+        {
+            let workload = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "app"},
+                "spec": {"schedule": "0 3 * * *", "suspend": is_suspended,
+                    "jobTemplate": {"spec": {"template": {"spec": {"containers": running(&["app"])}}}}}});
+            let objects = Objects { values: vec![workload], unread: Vec::new() };
+            let facts = Facts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects).unwrap();
+            let choices = Choices {
+                database_type,
+                tables: vec!["shop.orders".to_owned()],
+                writer_role: Some("worker".to_owned()),
+                shared_with: Vec::from_iter(shared_with.map(str::to_owned)),
+                ..critical()
+            };
+            let output = plan(&facts, None, &choices).unwrap();
+            let (_, boundary) = file(&output, "manifests/lock.yaml").unwrap().split_once("\n---\n").unwrap();
+            let parsed: Value = serde_saphyr::from_str(boundary).unwrap();
+            assert_eq!(parsed["spec"]["expectClaimsEvery"], expected, "{boundary}");
+            assert_eq!(boundary.contains("sometimes writes nothing"), !expected.is_null(), "{boundary}");
+        }
+    }
+}
+
+#[test]
 fn a_wrapped_workload_keeps_its_lock_and_command() {
     let facts = deployment(2, &running(&["fencedlock", "run", "--lock", "nightly", "--", "app"]), &[]);
     let output = plan(&facts, None, &Choices { no_boundary: true, ..critical() }).unwrap();
@@ -186,6 +213,24 @@ fn plans_that_would_stop_or_unfence_something_are_refused() {
     ] {
         let error = plan(&facts, None, &critical()).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_controller_gets_its_known_effects_once_or_a_note_that_they_are_unknown() {
+    let choices = Choices { lease: Some("leader".parse().unwrap()), ..critical() };
+    for (image, expected, is_known) in [
+        ("ghcr.io/kube-vip/kube-vip:v1.2.3", "announces them with ARP", true),
+        ("registry.k8s.io/cluster-api/cluster-api-controller:v1.10.0", "in workload clusters", true),
+        ("shop/orders", "add a WriteBoundary of type External", false),
+    ] {
+        let facts = deployment(2, &json!([{"name": "app", "image": image}]), &[]);
+        let output = plan(&facts, None, &choices).unwrap();
+        let count = |text: &str| output.notes.iter().filter(|note| note.contains(text)).count();
+        assert_eq!(count(expected), 1, "{:#?}", output.notes);
+        assert_eq!(count("That cannot be fenced"), usize::from(is_known), "{:#?}", output.notes);
+        assert_eq!(count("does not know this controller"), usize::from(!is_known), "{:#?}", output.notes);
+        assert_eq!(file(&output, "manifests/lock.yaml").unwrap().contains("type: External"), is_known);
     }
 }
 
