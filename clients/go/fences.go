@@ -23,6 +23,9 @@ import (
 var (
 	// ErrLostOwnership means that another worker owns the lock. Discard the work, including everything that was read for it.
 	ErrLostOwnership = postgres.ErrLostOwnership
+	// ErrStaleSnapshot means that a transaction on MySQL reads from a snapshot that is older than the hold, so it may have missed the previous
+	// owner's writes. It also matches ErrLostOwnership. To avoid it, begin the transaction inside the hold, or use READ COMMITTED.
+	ErrStaleSnapshot = postgres.ErrStaleSnapshot
 	// ErrNotAcquired means that the application's lock is busy, so no work has begun.
 	ErrNotAcquired = errors.New("fencedlock: the lock is held by another worker")
 )

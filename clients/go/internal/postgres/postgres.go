@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // The calls of the worker protocol. Each returns one text.
@@ -25,8 +26,11 @@ const (
 	FailedTransaction = "25P02"
 )
 
-// ErrLostOwnership is exported by package fencedlock.
-var ErrLostOwnership = errors.New("fencedlock: ownership of the lock was lost")
+// Package fencedlock exports these.
+var (
+	ErrLostOwnership = errors.New("fencedlock: ownership of the lock was lost")
+	ErrStaleSnapshot = fmt.Errorf("%w: the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED", ErrLostOwnership)
+)
 
 const blank = `(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*`
 
@@ -61,10 +65,14 @@ func State(err error) string {
 	return ""
 }
 
-// Classify marks a guard's refusal as ErrLostOwnership, and returns any other error unchanged.
+// Classify marks a guard's refusal as ErrLostOwnership or ErrStaleSnapshot, and returns any other error unchanged.
 func Classify(err error) error {
-	if State(err) == NotOwner && !errors.Is(err, ErrLostOwnership) {
-		return fmt.Errorf("%w: %w", ErrLostOwnership, err)
+	if State(err) != NotOwner || errors.Is(err, ErrLostOwnership) {
+		return err
 	}
-	return err
+	// Only the message tells this refusal from the others with its SQLSTATE.
+	if strings.Contains(err.Error(), "snapshot is older") {
+		return fmt.Errorf("%w: %w", ErrStaleSnapshot, err)
+	}
+	return fmt.Errorf("%w: %w", ErrLostOwnership, err)
 }

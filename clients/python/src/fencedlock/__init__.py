@@ -7,7 +7,7 @@ Get a `Fences` from `fencedlock.psycopg`, `fencedlock.mysql`, `fencedlock.django
 """
 
 from ._claims import claim, propagate
-from ._errors import FencingError, LostOwnership, NotAcquired
+from ._errors import FencingError, LostOwnership, NotAcquired, StaleSnapshot
 from ._fences import Fences, Hold, Lock, OrderedLock
 
-__all__ = ["Fences", "FencingError", "Hold", "Lock", "LostOwnership", "NotAcquired", "OrderedLock", "claim", "propagate"]
+__all__ = ["Fences", "FencingError", "Hold", "Lock", "LostOwnership", "NotAcquired", "OrderedLock", "StaleSnapshot", "claim", "propagate"]

@@ -9,5 +9,12 @@ class LostOwnership(FencingError):
     """Another worker owns the lock. Discard the work, including everything that was read for it."""
 
 
+class StaleSnapshot(LostOwnership):
+    """On MySQL, the transaction reads from a snapshot that is older than the hold, so it may have missed the previous owner's writes.
+
+    Roll back and discard the work. To avoid it, begin the transaction inside the hold, or use READ COMMITTED.
+    """
+
+
 class NotAcquired(FencingError):
     """The application's lock was not acquired, so no work has begun."""

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ._errors import FencingError, LostOwnership
+from ._errors import FencingError, LostOwnership, StaleSnapshot
 
 READ_COMMITTED = "set transaction isolation level read committed"
 TICKET = "select fencedlock.ticket(%s)"
@@ -25,6 +25,8 @@ MYSQL_CALLS = {
 # A user without privileges on a missing procedure gets 1370.
 _MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1049, 1305, 1370), NO_GUARD[0])}
 _MYSQL_FENCES = re.compile(r"'(key_)?fences'")
+# Only the message tells this refusal from the others with NOT_OWNER.
+_STALE_SNAPSHOT = "snapshot is older"
 
 _BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
 _TRANSACTION_CONTROL = re.compile(
@@ -62,9 +64,16 @@ def sqlstate(error: BaseException | None) -> str | None:
     return None
 
 
+def lost_ownership(refusal: BaseException, context: str = "") -> LostOwnership:
+    """The library's error for a guard's refusal. `context` precedes the guard's message."""
+    if _STALE_SNAPSHOT in str(refusal):
+        return StaleSnapshot(f"the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {context}{refusal}")
+    return LostOwnership(f"{context}{refusal}")
+
+
 def raise_if_refused(error: BaseException | None) -> None:
-    if not isinstance(error, LostOwnership) and sqlstate(error) == NOT_OWNER:
-        raise LostOwnership(str(error)) from error
+    if error is not None and not isinstance(error, LostOwnership) and sqlstate(error) == NOT_OWNER:
+        raise lost_ownership(error) from error
 
 
 @contextmanager

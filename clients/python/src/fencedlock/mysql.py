@@ -126,12 +126,12 @@ class _Session:
             # At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
             with suppress(Exception):
                 self._rollback()
-            raise LostOwnership(str(error)) from error
+            raise _sql.lost_ownership(error) from error
 
 
 def _raise_if_aborted(refusal: Exception | None) -> None:
     if refusal:
-        raise LostOwnership(f"this transaction was refused, and accepts only rollback(): {refusal}") from refusal
+        raise _sql.lost_ownership(refusal, "this transaction was refused, and accepts only rollback(): ") from refusal
 
 
 def install(connection: T) -> T:

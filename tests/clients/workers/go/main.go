@@ -101,6 +101,9 @@ func (s *session) block(ctx context.Context, db database, greeting string) error
 			outcome, err = "ok", errors.New(value)
 		case errors.Is(err, fencedlock.ErrLostOwnership):
 			outcome = "lost"
+			if errors.Is(err, fencedlock.ErrStaleSnapshot) {
+				outcome = "stale-snapshot"
+			}
 		case errors.Is(err, fencedlock.ErrNotAcquired):
 			outcome = "busy"
 		}

@@ -8,6 +8,7 @@ import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.OrderedLock;
 import dev.fencedlock.RedissonLocks;
+import dev.fencedlock.StaleSnapshotException;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -99,7 +100,8 @@ public final class Worker {
                     output.println("ok\t" + (value == null ? "" : value));
                 } catch (Exception error) {
                     boolean busy = error instanceof Busy || error instanceof NotAcquiredException || error.getCause() instanceof NotAcquiredException;
-                    var outcome = LostOwnershipException.isCauseOf(error) ? "lost" : busy ? "busy" : "error";
+                    var lost = error instanceof StaleSnapshotException && StaleSnapshotException.isCauseOf(new RuntimeException(error)) ? "stale-snapshot" : "lost";
+                    var outcome = LostOwnershipException.isCauseOf(error) ? lost : busy ? "busy" : "error";
                     output.println(outcome + "\t" + error.toString().replace('\n', ' '));
                 }
             }

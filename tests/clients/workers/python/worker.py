@@ -227,6 +227,12 @@ class RowLock:
         return self.call(self.session.execute(None, f"select release{self.arguments}"))
 
 
+def outcome_of(error: Exception) -> str:
+    if isinstance(error, fencedlock.LostOwnership):
+        return "stale-snapshot" if isinstance(error, fencedlock.StaleSnapshot) else "lost"
+    return "busy" if isinstance(error, fencedlock.NotAcquired) else "error"
+
+
 class Rollback(Exception):
     pass
 
@@ -278,7 +284,7 @@ class Session:
                     except Rollback:
                         self.reply("ok")
                     except Exception as error:
-                        self.reply({fencedlock.LostOwnership: "lost", fencedlock.NotAcquired: "busy"}.get(type(error), "error"), error)
+                        self.reply(outcome_of(error), error)
 
     def lend(self, connection: Any) -> Any:
         return nullcontext(connection) if connection else self.access.connect()

@@ -4,7 +4,7 @@ import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 
 /** Another worker owns the lock. Discard the work, including everything that was read for it. */
-public final class LostOwnershipException extends SQLNonTransientException {
+public sealed class LostOwnershipException extends SQLNonTransientException permits StaleSnapshotException {
     private static final long serialVersionUID = 1;
 
     LostOwnershipException(String message, Throwable cause) {
@@ -18,7 +18,15 @@ public final class LostOwnershipException extends SQLNonTransientException {
 
     /** Turns a guard's refusal into this exception, and returns any other error unchanged. */
     static SQLException classify(SQLException error) {
-        return isRefusal(error) && !(error instanceof LostOwnershipException) ? new LostOwnershipException(error.getMessage(), error) : error;
+        if (!isRefusal(error) || error instanceof LostOwnershipException) {
+            return error;
+        }
+        return MySql.isSnapshotStale(error) ? new StaleSnapshotException(error) : new LostOwnershipException(error.getMessage(), error);
+    }
+
+    /** The error for a later use of the transaction that this exception ended. */
+    LostOwnershipException repeat(String context) {
+        return new LostOwnershipException(context + getMessage(), this);
     }
 
     private static boolean isRefusal(SQLException error) {

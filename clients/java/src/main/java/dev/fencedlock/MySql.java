@@ -42,6 +42,11 @@ final class MySql {
         return "set @fencedlock_claim = " + (claims.isEmpty() ? "null" : "x'" + hex + "'");
     }
 
+    /** Only the message tells this refusal from the others with its SQLSTATE. */
+    static boolean isSnapshotStale(SQLException error) {
+        return Postgres.NOT_OWNER.equals(error.getSQLState()) && String.valueOf(error.getMessage()).contains("snapshot is older");
+    }
+
     /** MariaDB's snapshot isolation: the fence has moved since the transaction began. */
     static boolean isFenceChanged(SQLException error) {
         return error.getErrorCode() == ROW_CHANGED && FENCES.matcher(String.valueOf(error.getMessage())).find();

@@ -115,7 +115,7 @@ final class MySqlSession {
 
     private static void throwIfAborted(LostOwnershipException refusal) throws LostOwnershipException {
         if (refusal != null) {
-            throw new LostOwnershipException("this transaction was refused, and accepts only rollback(): " + refusal.getMessage(), refusal);
+            throw refusal.repeat("this transaction was refused, and accepts only rollback(): ");
         }
     }
 }
