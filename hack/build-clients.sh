@@ -3,6 +3,7 @@
 # milliseconds. hack/deps.sh provides the system packages.
 #
 # usage: hack/build-clients.sh [python|java|go|lock-services|redis|drivers|lint|libraries|{python,java,go}-library]…      default: python java lock-services redis
+# With CLIENTS_RELEASE=COMMIT, each library is built from that release's copy in tests/compat, and is named NAME-COMMIT.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=hack/lib.sh
@@ -79,31 +80,32 @@ build_libraries() {
 }
 
 # The packages of the worker libraries. Each is named after a hash of its sources.
+library_sources=${CLIENTS_RELEASE:+tests/compat/$CLIENTS_RELEASE/}clients release=${CLIENTS_RELEASE:+-$CLIENTS_RELEASE}
 sources_hash() { find "$@" \( -name target -o -name __pycache__ \) -prune -o -type f -print | sort | xargs sha256sum | sha256sum | cut -c1-16; }
 
-python_library=.cache/python-library-$(sources_hash clients/python)
+python_library=.cache/python-library-$(sources_hash "$library_sources/python")
 build_python_library() {
   python3 -m venv "$python_library/build"
-  "$python_library/build/bin/python" -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$python_library" ./clients/python >&2
+  "$python_library/build/bin/python" -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$python_library" "./$library_sources/python" >&2
   rm -r "$python_library/build"
 }
 
-java_library=.cache/java-library-$(sources_hash clients/java)
+java_library=.cache/java-library-$(sources_hash "$library_sources/java")
 build_java_library() {
   mkdir -p "$java_library"
-  cp -r clients/java/pom.xml clients/java/src "$java_library"
+  cp -r "$library_sources"/java/{pom.xml,src} "$java_library"
   mvn --quiet --batch-mode --file "$java_library/pom.xml" compiler:compile jar:jar dependency:copy-dependencies -DoutputDirectory=lib >&2
   cp "$java_library"/target/fencedlock-*.jar "$java_library/fencedlock.jar"
 }
 
-go_library=.cache/go-library-$(sources_hash clients/go)
+go_library=.cache/go-library-$(sources_hash "$library_sources/go")
 build_go_library() {
   # A module proxy on disk. Go caches each version permanently, so the version contains the hash.
   local module=fencedlock.dev/clients/go version=v0.1.0-h${go_library##*-}
   local versions=proxy/$module/@v
   mkdir -p "$go_library/$versions" "$go_library/${module%/*}"
-  cp -r clients/go "$go_library/$module@$version"
-  cp clients/go/go.mod "$go_library/$versions/$version.mod"
+  cp -r "$library_sources/go" "$go_library/$module@$version"
+  cp "$library_sources/go/go.mod" "$go_library/$versions/$version.mod"
   echo "{\"Version\": \"$version\"}" > "$go_library/$versions/$version.info"
   (cd "$go_library" && find "$module@$version" -type f -exec jar --create --no-manifest --file "$versions/$version.zip" {} +)
 }
@@ -137,9 +139,9 @@ for name in "$@"; do
     drivers) provide "$name" "$drivers" build_drivers ;;
     lint) provide "$name" "$lint" build_lint ;;
     libraries) provide "$name" "$libraries" build_libraries ;;
-    python-library) provide "$name" "$python_library" build_python_library ;;
-    java-library) provide "$name" "$java_library" build_java_library ;;
-    go-library) provide "$name" "$go_library" build_go_library ;;
+    python-library) provide "$name$release" "$python_library" build_python_library ;;
+    java-library) provide "$name$release" "$java_library" build_java_library ;;
+    go-library) provide "$name$release" "$go_library" build_go_library ;;
     go) provide "$name" "$go_leader" build_go_leader ;;
     *) echo "clients: unknown client $name" >&2; exit 1 ;;
   esac

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Tests the worker libraries, their examples and the recipes on real servers: see tests/clients/README.md.
 #
-# usage: [FENCEDLOCK=binary] hack/clients-test.sh [pytest's options]
+# usage: [FENCEDLOCK=binary] [CLIENTS_RELEASE=COMMIT] hack/clients-test.sh [pytest's options]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 hack/build-clients.sh libraries python-library java-library go-library
 FENCEDLOCK=$(realpath "${FENCEDLOCK:-${CARGO_TARGET_DIR:-target}/debug/fencedlock}")
 export FENCEDLOCK
+# The examples and recipes belong to the current version.
+[ -z "${CLIENTS_RELEASE:-}" ] || set -- --ignore tests/clients/test_examples.py --ignore tests/clients/test_recipes.py "$@"
 exec .cache/clients/libraries/python/bin/python -m pytest --quiet --tb=short -p no:cacheprovider tests/clients "$@"

@@ -14,6 +14,10 @@ from libraries import Libraries
 from session import IMPATIENT, LANGUAGES, ORDERED, REPORT, Run, Session
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "core: `make test` also runs it with the released libraries")
+
+
 @pytest.fixture(scope="session")
 def directory() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="fencedlock-clients-") as name:

@@ -9,12 +9,18 @@ from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
 
-from servers import CLIENTS, process, run
+from servers import CLIENTS, ROOT, process, run
 
-WORKERS = Path(__file__).parent / "workers"
+# The commit of a release, if its libraries and workers are to run against the current guards.
+RELEASE = os.environ.get("CLIENTS_RELEASE")
+WORKERS = ROOT / f"tests/compat/{RELEASE}/clients/workers" if RELEASE else Path(__file__).parent / "workers"
 JAVA = ("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx300m")
 JARS = f"{CLIENTS}/libraries/lib/*"
 GO_MODULE = "fencedlock.dev/clients/go"
+
+
+def packaged(language: str) -> Path:
+    return CLIENTS / (f"{language}-library-{RELEASE}" if RELEASE else f"{language}-library")
 
 
 class Libraries:
@@ -23,13 +29,13 @@ class Libraries:
 
     @cached_property
     def python_path(self) -> str:
-        (wheel,) = (CLIENTS / "python-library").glob("*.whl")
+        (wheel,) = packaged("python").glob("*.whl")
         run(sys.executable, "-m", "pip", "install", "--no-index", "--target", self.directory / "site-packages", wheel)
         return str(self.directory / "site-packages")
 
     @cached_property
     def jar(self) -> str:
-        return shutil.copy(CLIENTS / "java-library/fencedlock.jar", self.directory)
+        return shutil.copy(packaged("java") / "fencedlock.jar", self.directory)
 
     @cached_property
     def python(self) -> tuple[object, ...]:
@@ -43,7 +49,7 @@ class Libraries:
     @cached_property
     def go(self) -> tuple[object, ...]:
         module = shutil.copytree(WORKERS / "go", self.directory / "go")
-        proxy = (CLIENTS / "go-library/proxy").resolve()
+        proxy = (packaged("go") / "proxy").resolve()
         (package,) = proxy.rglob("*.zip")
         env = os.environ | {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath"}
         run("go", "mod", "edit", "-dropreplace", GO_MODULE, "-require", f"{GO_MODULE}@{package.stem}", cwd=module, env=env)

@@ -3,6 +3,8 @@ use shop;
 create table items (id int auto_increment primary key, run varchar(32), note text, claim text);
 create trigger record_claim before insert on items for each row set new.claim = coalesce(convert(@fencedlock_claim using utf8mb4), '');
 
+create table counters (run varchar(32) primary key, n int);
+
 create table unguarded (run varchar(32), amount int default 0, key (run));
 
 delimiter $$

@@ -136,13 +136,23 @@ class MySql:
             cursor.execute(statement)
             return list(cursor.fetchall())
 
-    def script(self, script: str) -> None:
-        run("mariadb", "--no-defaults", "--user=root", "--default-character-set=utf8mb4", f"--socket={self.socket_path}", input=script)
+    def script(self, script: str, user: str = "root") -> None:
+        run("mariadb", "--no-defaults", f"--user={user}", "--default-character-set=utf8mb4", f"--socket={self.socket_path}", input=script)
 
-    def guard(self, manifest: str) -> None:
+    def install(self, manifest: str, *flags: str) -> None:
+        self.script(run(os.environ["FENCEDLOCK"], "guard", "print", "--operator-role", "fencedlock", *flags, input=manifest))
+
+    def epoch(self, lock: str) -> int:
+        return int(self.query(f"select epoch from fencedlock.fences join fencedlock.guards on id = guard where lock_name = '{lock}'")[0][0])
+
+    def activate(self, lock: str, epoch: int, claim: str) -> None:
+        """Moves the fence of a lock with a Lease, as the operator does."""
+        self.query(f"update fencedlock.fences join fencedlock.guards on id = guard set epoch = {epoch}, claim = '{claim}' where lock_name = '{lock}'")
+
+    def guard(self, lock: str, manifest: str) -> None:
         """Applies the set-up script, then lets `shop` take keys. That is the operator's part, which needs a control plane."""
-        self.script(run(os.environ["FENCEDLOCK"], "guard", "print", "--operator-role", "fencedlock", "--database-epochs", input=manifest))
-        self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {TIMEOUT}")
+        self.install(manifest, "--database-epochs")
+        self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {TIMEOUT} where lock_name = '{lock}'")
         self.create_procedures()
 
     def create_procedures(self) -> None:

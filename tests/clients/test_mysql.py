@@ -11,29 +11,35 @@ import pymysql
 import pytest
 import servers
 import test_scenarios as shared
-from libraries import Libraries
+from libraries import RELEASE, Libraries
 from servers import MySql, eventually
 from session import IMPATIENT, MYSQL_LANGUAGES, ORDERED, REPORT, MySqlRun, Session
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", ["pymysql", "jdbc-mariadb", "sql-mysql"])
 
+# A lock with a Lease.
+LEADER = "test/leader"
+# The libraries of 5c6c9cb have no error of their own for it.
+STALE_SNAPSHOT = "lost" if RELEASE == "5c6c9cb" else "stale-snapshot"
+
 
 @pytest.fixture(scope="module")
 def mysql(directory: Path) -> Iterator[MySql]:
     with servers.mysql(directory) as server:
         server.script((Path(__file__).parent / "schema-mysql.sql").read_text())
-        for lock in [REPORT, IMPATIENT]:
+        for lock, tables in [(REPORT, ["items", "counters"]), (IMPATIENT, ["items"]), (LEADER, ["counters"])]:
             namespace, name = lock.split("/")
             guard = {
                 "connection": {"secretKeyRef": {"name": "db", "key": "url"}},
-                "sharedTables": [{"schema": "shop", "name": "items"}],
+                "sharedTables": [{"schema": "shop", "name": table} for table in tables],
                 "writerUsers": ["shop"],
                 "sharedWith": ["shop"],
             }
             spec = {"lockRef": {"name": name}, "type": "MySQL", "mode": "Enforce", "mysql": guard}
             metadata = {"namespace": namespace, "name": name}
-            server.guard(json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": metadata, "spec": spec}))
+            manifest = json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": metadata, "spec": spec})
+            server.install(manifest) if lock == LEADER else server.guard(lock, manifest)
         yield server
 
 
@@ -103,6 +109,7 @@ def test_a_claim_that_is_set_without_the_library_leaks(connect: Connect, run: My
     assert run.rows() == [("web", claim)]
 
 
+@pytest.mark.core
 def test_a_refusal_aborts_its_transaction(connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)
     hold(worker, run)
@@ -180,6 +187,100 @@ def test_an_interrupted_statement_leaves_no_claim(connect: Connect, run: MySqlRu
     assert run.rows() == [("web", "")]
 
 
+def read_counter(worker: Session, run: MySqlRun) -> int:
+    return int(worker.ok("query", f"select concat('', n) from counters where run = '{run.key}'"))
+
+
+def write_counter(run: MySqlRun, value: int) -> str:
+    return f"update counters set n = {value} where run = '{run.key}'"
+
+
+def begin_and_read(worker: Session, run: MySqlRun, isolation: str) -> None:
+    """Any read opens the snapshot, such as the one that lists the work."""
+    run.server.query(f"insert into shop.counters values ('{run.key}', 0)", "shop")
+    worker.ok("begin")
+    worker.ok("exec", f"set session transaction isolation level {isolation}")
+    worker.ok("rollback")
+    worker.ok("begin")
+    worker.ok("query", "select concat('', count(*)) from unguarded")
+
+
+def increment_as_previous_owner(run: MySqlRun, claim: str) -> None:
+    run.server.script(f"use shop; set @fencedlock_claim = '{claim}'; update counters set n = n + 1 where run = '{run.key}'", "shop")
+
+
+def assert_refused_for_its_snapshot(worker: Session, *command: str) -> None:
+    message = worker.expect(STALE_SNAPSHOT, *command)
+    assert "snapshot is older" in message
+    assert STALE_SNAPSHOT == "lost" or "begin the transaction inside the hold, or use READ COMMITTED" in message
+
+
+@pytest.mark.core
+def test_a_snapshot_from_before_the_hold_loses_no_update(worker: Session, run: MySqlRun) -> None:
+    begin_and_read(worker, run, "repeatable read")
+    worker.ok("exec", unguarded_insert(run))
+    increment_as_previous_owner(run, run.take())
+    hold(worker, run)
+    # The hold has neither committed the transaction nor changed its isolation level.
+    assert (read_counter(worker, run), unguarded_rows(run)) == (0, 0)
+    assert_refused_for_its_snapshot(worker, "exec", write_counter(run, 1))
+    assert_refused_for_its_snapshot(worker, "exec", unguarded_insert(run))
+    worker.ok("end")
+    assert_refused_for_its_snapshot(worker, "commit")
+    assert unguarded_rows(run) == 0
+
+    # The first remedy.
+    hold(worker, run)
+    worker.ok("begin")
+    worker.ok("exec", write_counter(run, read_counter(worker, run) + 1))
+    worker.ok("commit")
+    assert read_counter(worker, run) == 2
+
+
+def test_read_committed_allows_a_read_before_the_hold(worker: Session, run: MySqlRun) -> None:
+    begin_and_read(worker, run, "read committed")
+    increment_as_previous_owner(run, run.take())
+    hold(worker, run)
+    worker.ok("exec", write_counter(run, read_counter(worker, run) + 1))
+    worker.ok("end")
+    worker.ok("commit")
+    assert read_counter(worker, run) == 2
+
+
+def test_a_take_leaves_no_snapshot_on_its_connection(connect: Connect, run: MySqlRun, mysql: MySql) -> None:
+    worker = connect(single=True)
+    for note in ["first", "second"]:
+        hold(worker, run)
+        worker.ok("extend")
+        mysql.query(unguarded_insert(run))
+        worker.ok("begin")
+        assert int(worker.ok("query", f"select concat('', count(*)) from unguarded where run = '{run.key}'")) == unguarded_rows(run)
+        worker.ok("exec", run.insert(note))
+        worker.ok("commit")
+        worker.ok("end")
+    assert [note for note, _ in run.rows()] == ["first", "second"]
+
+
+@pytest.mark.parametrize("access", ["sqlalchemy-pymysql", "jdbc-mariadb", "sql-mysql"])
+def test_a_snapshot_from_before_a_grant_loses_no_update(
+    connect: Connect, run: MySqlRun, access: str, mysql: MySql, libraries: Libraries, redis_ports: list[int]
+) -> None:
+    epoch = mysql.epoch(LEADER) + 2
+    previous, claim = f"{LEADER}={epoch - 1}@previous", f"{LEADER}={epoch}@worker"
+    mysql.activate(LEADER, epoch - 1, previous)
+    with libraries.worker(MYSQL_LANGUAGES[access], {"FENCEDLOCK_CLAIM": claim, "REDIS_PORTS": str(redis_ports[0])}) as port:
+        worker = connect(port=port)
+        begin_and_read(worker, run, "repeatable read")
+        increment_as_previous_owner(run, previous)
+        mysql.activate(LEADER, epoch, claim)
+        assert_refused_for_its_snapshot(worker, "exec", write_counter(run, read_counter(worker, run) + 1))
+        worker.ok("rollback")
+        worker.ok("begin")
+        worker.ok("exec", write_counter(run, read_counter(worker, run) + 1))
+        worker.ok("commit")
+        assert read_counter(worker, run) == 2
+
+
 @pytest.mark.skipif("MYSQL_SERVER" in os.environ, reason="only MariaDB has innodb_snapshot_isolation")
 def test_a_snapshot_from_before_the_takeover_is_lost_ownership(connect: Connect, run: MySqlRun, mysql: MySql) -> None:
     worker = connect(single=True)
@@ -219,6 +320,7 @@ def test_a_take_that_loses_a_race(worker: Session, run: MySqlRun, mysql: MySql, 
     assert overtaken or run.is_current(claim)
 
 
+@pytest.mark.core
 def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: MySqlRun, mysql: MySql) -> None:
     hold(worker, run)
     extensions = "select id from fencedlock.key_extensions"

@@ -15,6 +15,7 @@ def hold(session: Session, run: Run, name: str = REPORT) -> str:
     return session.ok("hold", "redis", name, run.key)
 
 
+@pytest.mark.core
 def test_a_stalled_worker_is_refused_after_a_takeover(connect: Connect, run: Run, access: str) -> None:
     first, second = connect(), connect()
     former = hold(first, run)
@@ -39,6 +40,7 @@ def test_the_stalled_write_lands_without_a_hold(worker: Session, run: Run) -> No
     assert run.rows() == [("stale", "")]
 
 
+@pytest.mark.core
 def test_every_write_carries_the_claim(worker: Session, run: Run, access: str) -> None:
     claim = hold(worker, run)
     commands = run.writes(access)
@@ -250,6 +252,7 @@ def test_a_take_ignores_the_default_isolation_level(connect: Connect, run: Run) 
         run.database.execute("alter database scenarios reset default_transaction_isolation")
 
 
+@pytest.mark.core
 def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: Run, postgres: Postgres) -> None:
     epoch = hold(worker, run).partition("=")[2].partition("@")[0]
     with postgres.connect("scenarios", "postgres") as admin:
@@ -265,6 +268,7 @@ def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: 
     worker.lost("extend")
 
 
+@pytest.mark.core
 def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> None:
     first, second = connect(), connect()
     former = first.ok("hold", "ordered", ORDERED, run.key)

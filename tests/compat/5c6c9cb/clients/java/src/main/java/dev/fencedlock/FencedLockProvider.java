@@ -1,0 +1,81 @@
+package dev.fencedlock;
+
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Optional;
+import javax.sql.DataSource;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.LockException;
+
+/** Fences the tasks of a ShedLock provider. The name of each ShedLock lock is a key of one FencedLock. Make this the outermost provider. */
+public final class FencedLockProvider implements LockProvider {
+    private final String name;
+    private final Fences fences;
+    private final LockProvider provider;
+
+    /** {@code name} is the FencedLock's namespace/name, and {@code dataSource} the {@link FencedDataSource} that the tasks write to. */
+    public FencedLockProvider(String name, DataSource dataSource, LockProvider provider) {
+        this.name = name;
+        this.fences = new Fences(dataSource);
+        this.provider = provider;
+    }
+
+    @Override
+    public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        // ShedLock's locks are not reentrant. Its task executor handles nested calls without asking the provider.
+        var reentered = Fence.reenter(new Fence.Target(name, configuration.getName()));
+        if (reentered.isPresent()) {
+            reentered.get().close();
+            return Optional.empty();
+        }
+        var acquisition = new Acquisition(configuration);
+        try {
+            acquisition.fence = fences.hold(name, configuration.getName(), acquisition);
+            return Optional.of(acquisition);
+        } catch (NotAcquiredException busy) {
+            return Optional.empty();
+        } catch (SQLException error) {
+            throw new LockException("the fence of " + name + " was not taken: " + error.getMessage(), error);
+        } catch (InterruptedException error) {
+            Thread.currentThread().interrupt();
+            throw new LockException(error);
+        }
+    }
+
+    private final class Acquisition implements DistributedLock, SimpleLock {
+        private final LockConfiguration configuration;
+        private volatile SimpleLock held;
+        private Fence fence;
+
+        Acquisition(LockConfiguration configuration) {
+            this.configuration = configuration;
+        }
+
+        @Override
+        public boolean acquire() {
+            held = provider.lock(configuration).orElse(null);
+            return held != null;
+        }
+
+        @Override
+        public void release() {
+            held.unlock();
+        }
+
+        @Override
+        public void unlock() {
+            fence.close();
+        }
+
+        /** The task keeps its claim. */
+        @Override
+        public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+            return held.extend(lockAtMostFor, lockAtLeastFor).map(extended -> {
+                held = extended;
+                return this;
+            });
+        }
+    }
+}

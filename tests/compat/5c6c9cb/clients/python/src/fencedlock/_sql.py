@@ -1,0 +1,77 @@
+"""The statements and SQLSTATEs of PostgreSQL, in whose terms the protocol is written, and MySQL's equivalents."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ._errors import FencingError, LostOwnership
+
+READ_COMMITTED = "set transaction isolation level read committed"
+TICKET = "select fencedlock.ticket(%s)"
+TAKE_KEY = "select fencedlock.take_key(%s, %s, %s)"
+EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
+FLOOR = "select fencedlock.floor(%s)"
+TAKE = "select fencedlock.take(%s, %s, %s, %s)"
+
+NOT_OWNER = "FL002"
+FENCE_MOVED = "FL004"
+NO_GUARD = ("3F000", "42883")
+
+MYSQL_CALLS = {
+    TICKET: "call fencedlock.ticket(%s)",
+    TAKE_KEY: "call fencedlock.take_key(%s, %s, %s)",
+    EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
+}
+# A user without privileges on a missing procedure gets 1370.
+_MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1049, 1305, 1370), NO_GUARD[0])}
+_MYSQL_FENCES = re.compile(r"'(key_)?fences'")
+
+_BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
+_TRANSACTION_CONTROL = re.compile(
+    rf"^{_BLANK}(begin|start|end)\b|(^|;){_BLANK}((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)",
+    re.IGNORECASE,
+)
+_MAINTENANCE = re.compile(rf"{_BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*", re.IGNORECASE)
+
+
+def set_claim(claims: str) -> str:
+    """Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters."""
+    escaped = re.sub(r"[^A-Za-z0-9_./=@-]", lambda match: f"\\U{ord(match[0]):08x}", claims)
+    return f"set local fencedlock.claim = E'{escaped}'"
+
+
+def needs_claim(statement: str) -> bool:
+    """False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim."""
+    if _TRANSACTION_CONTROL.search(statement):
+        raise FencingError("BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
+    return not _MAINTENANCE.fullmatch(statement)
+
+
+def sqlstate(error: BaseException | None) -> str | None:
+    """The SQLSTATE of an error, or of the driver's error that a framework has wrapped in it."""
+    while error is not None:
+        match error.args if type(error).__module__.startswith(("pymysql", "MySQLdb")) else ():
+            case (int(number), str()) if number in _MYSQL_STATES:
+                return _MYSQL_STATES[number]
+            # MariaDB's snapshot isolation: the fence has moved since the transaction began.
+            case (1020, str(message)) if _MYSQL_FENCES.search(message):
+                return NOT_OWNER
+        if isinstance(code := getattr(error, "sqlstate", None), str):
+            return code
+        error = error.__cause__
+    return None
+
+
+def raise_if_refused(error: BaseException | None) -> None:
+    if not isinstance(error, LostOwnership) and sqlstate(error) == NOT_OWNER:
+        raise LostOwnership(str(error)) from error
+
+
+@contextmanager
+def refusals() -> Iterator[None]:
+    """Raises a guard's refusal as LostOwnership."""
+    try:
+        yield
+    except Exception as error:
+        raise_if_refused(error)
+        raise
