@@ -6,6 +6,7 @@ mod consumer;
 #[path = "../compat/database.rs"]
 mod database;
 mod demo;
+mod shared;
 #[path = "../compat/stored.rs"]
 mod stored;
 
@@ -82,9 +83,17 @@ impl RestoredCluster {
         std::fs::remove_dir_all(chart).unwrap();
     }
 
+    fn with_new_uids(&self, text: &str) -> String {
+        self.uids.iter().fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
+    }
+
+    fn uid(&self, namespace: &str, kind: &str, name: &str) -> String {
+        self.lab.plane.kubectl(&["get", kind, name, "-n", namespace, "-o", "jsonpath={.metadata.uid}"], "")
+    }
+
     /// Recreates a stored object, including its status.
     async fn create(&mut self, item: &Value) {
-        let text = self.uids.iter().fold(item.to_string(), |text, (old, new)| text.replace(old, new));
+        let text = self.with_new_uids(&item.to_string());
         let mut object: DynamicObject = serde_json::from_str(&text).unwrap();
         // Record each Lease's new resourceVersion, as if it had not been renewed since the operator last saw
         // it.
@@ -160,10 +169,7 @@ impl RestoredCluster {
 
     /// A client whose token is bound to the pod.
     async fn as_pod(&self, namespace: &str, account: &str, name: &str) -> Requester {
-        let uid = self
-            .lab
-            .plane
-            .kubectl(&["get", "pod", name, "-n", namespace, "-o", "jsonpath={.metadata.uid}"], "");
+        let uid = self.uid(namespace, "pod", name);
         Requester::account(self.lab.plane, &self.lab.admin, namespace, account, Some((name, &uid))).await
     }
 
@@ -173,7 +179,7 @@ impl RestoredCluster {
         self.lab.operator_with_settings(
             client.clone(),
             Settings { scope: Scope::Cluster, ..Settings::default() },
-            Arc::new(BuiltInBackends::new(client)),
+            Arc::new(BuiltInBackends::new(client).with_drain(Duration::from_secs(1))),
         )
     }
 
@@ -280,6 +286,24 @@ impl RestoredCluster {
     }
 }
 
+/// Runs a script with a dump in it, as the superuser.
+fn psql(server: &pg::Server, script: &str) {
+    // Older versions of psql do not have these commands.
+    let lines: Vec<_> = script
+        .lines()
+        .filter(|line| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict"))
+        .collect();
+    let file = server.dir.join("restore.sql");
+    std::fs::write(&file, lines.join("\n")).unwrap();
+    let url = server.url("postgres", "postgres");
+    let output = Command::new("psql")
+        .args(["-Xq", "--set=ON_ERROR_STOP=1", &url, "--file"])
+        .arg(file)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
 /// The spec of a lock or boundary, with a harmless difference for each generation.
 fn earlier_spec(kind: &str, spec: &Value, generation: i64) -> Value {
     let mut spec = spec.clone();
@@ -290,38 +314,38 @@ fn earlier_spec(kind: &str, spec: &Value, generation: i64) -> Value {
     spec
 }
 
-/// A former owner that attempts writes continuously.
-struct FormerOwner {
+/// A write that is attempted continuously.
+struct RepeatedWrite {
     stop: tokio::sync::watch::Sender<bool>,
     task: tokio::task::JoinHandle<(u32, Vec<String>)>,
 }
 
-impl FormerOwner {
-    /// Repeats `write` until stopped, and records every response that is not a refusal.
+impl RepeatedWrite {
+    /// Repeats `write` until stopped, and records each unexpected response that it returns.
     fn start<F: Future<Output = Option<String>> + Send>(write: impl Fn() -> F + Send + 'static) -> Self {
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let task = tokio::spawn(async move {
             let mut count = 0;
-            let mut admitted = Vec::new();
+            let mut unexpected = Vec::new();
             while !*stopped.borrow() {
                 count += 1;
-                admitted.extend(write().await);
+                unexpected.extend(write().await);
                 // Leave CPU time for the upgrade.
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
-            (count, admitted)
+            (count, unexpected)
         });
         Self { stop, task }
     }
 
-    async fn assert_always_refused(self, what: &str) {
+    async fn assert_always_as_expected(self, what: &str) {
         self.stop.send_replace(true);
-        let (count, admitted) = self.task.await.unwrap();
+        let (count, unexpected) = self.task.await.unwrap();
         assert!(
-            count > 0 && admitted.is_empty(),
-            "{what}: {} of {count} writes of a former owner were admitted: {:?}",
-            admitted.len(),
-            admitted.first()
+            count > 0 && unexpected.is_empty(),
+            "{what}: {} of {count} writes had an unexpected result: {:?}",
+            unexpected.len(),
+            unexpected.first()
         );
     }
 }
@@ -400,7 +424,7 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
             first_unrefused(&former, &writes).await.map_or(Ok(()), Err)
         })
         .await;
-        let on_objects = FormerOwner::start({
+        let on_objects = RepeatedWrite::start({
             let former = former.clone();
             let writes = writes.clone();
             move || {
@@ -416,7 +440,7 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
             }
         });
         let claim = |lock: &str, epoch: u64, holder: &str| format!("{namespace}/{lock}={epoch}@{holder}");
-        let on_tables = FormerOwner::start({
+        let on_tables = RepeatedWrite::start({
             let session = Arc::new(
                 db.session_with_claim(&format!(
                     "{}\n{}",
@@ -443,10 +467,12 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
         stored.reapply_manual_guard(&db).await;
         let operator = cluster.start_operator().await;
         // The database role can write to `reports`, whose guard only observes, and the ServiceAccount to
-        // every ConfigMap.
-        let locks = cluster
-            .assert_reopened(&stored, &stored.items("locks.yaml"), &["import", "stock", "web", "batch"])
-            .await;
+        // every ConfigMap. Versions with a coverage check declare that.
+        let uncovered: &[&str] = match stored.version.as_str() {
+            "3840fec" | "76ee653" => &["import", "stock", "web", "batch"],
+            _ => &[],
+        };
+        let locks = cluster.assert_reopened(&stored, &stored.items("locks.yaml"), uncovered).await;
         let write = |lock: &str| {
             format!(
                 "update {} set {}",
@@ -500,8 +526,8 @@ async fn an_upgrade_keeps_every_owner_and_lets_no_former_one_in() {
                 "ok"
             );
         }
-        on_objects.assert_always_refused("Kubernetes").await;
-        on_tables.assert_always_refused("PostgreSQL").await;
+        on_objects.assert_always_as_expected("a former owner in Kubernetes").await;
+        on_tables.assert_always_as_expected("a former owner in PostgreSQL").await;
         // Negative control: the same writes succeed once the policy bindings are deleted.
         plane.kubectl(
             &["delete", "validatingadmissionpolicybinding", "fencedlock-guard", "fencedlock-named"],

@@ -3,6 +3,8 @@
 # usage: tests/compat/store.sh [PROGRAM]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+# shellcheck source=hack/lib.sh
+. hack/lib.sh
 
 program=$(realpath "${1:-${CARGO_TARGET_DIR:-target}/debug/fencedlock}")
 version=$(git rev-parse --short=7 HEAD)
@@ -35,10 +37,11 @@ commands > "$out/help.txt"
 sed -nE 's/^ +[A-Z_]+ = "([A-Za-z]+)";$/\1/p' src/api/conditions.rs > "$out/reasons.txt"
 cp docs/reference/*.schema.json "$out"
 hack/api/run.sh print > "$out/api.json"
-touch "$out/api-exceptions.txt"
-mkdir -p "$out/chart"
+mkdir -p "$out/chart" "$out/clients/workers"
+git archive HEAD:clients | tar --extract --directory "$out/clients"
+git archive HEAD:tests/clients/workers go java python | tar --extract --directory "$out/clients/workers"
 (cd charts/fencedlock &&
-  cp --parents Chart.yaml values.yaml templates/{_helpers.tpl,guard.yaml,admission.yaml} files/{guard,named,carry}.yaml "$out/chart")
+  cp --parents Chart.yaml values.yaml templates/{_helpers.tpl,guard.yaml,admission.yaml,writers.yaml} files/{guard,named,carry,writers}.yaml "$out/chart")
 
 # A cluster with the chart, and a database.
 mkfifo "$work/in3" "$work/in4" "$work/ready3" "$work/ready4"
@@ -49,10 +52,12 @@ exec 4> "$work/in4"
 read -r _ < "$work/ready3"
 read -r _ port < "$work/ready4"
 export KUBECONFIG=$work/plane/kubeconfig PGHOST=127.0.0.1 PGPORT=$port PGUSER=postgres PGPASSWORD=postgres
-helm install fencedlock charts/fencedlock --namespace fencedlock --create-namespace --set guard.named=true > /dev/null
-helm get manifest fencedlock --namespace fencedlock > "$out/chart.yaml"
-cp charts/fencedlock/values.yaml "$out/values.yaml"
-sed -i 's/^  named: false$/  named: true/' "$out/values.yaml"
+sed -e 's/^  named: false$/  named: true/' -e 's#^  writers: \[\]$#  writers: [{serviceAccount: default/manager, lock: default/manager}]#' \
+  charts/fencedlock/values.yaml > "$out/values.yaml"
+release=(fencedlock charts/fencedlock --namespace fencedlock --values "$out/values.yaml")
+helm install "${release[@]}" --create-namespace > /dev/null
+# For the newest Kubernetes, whichever one runs here. The tests leave out what their API server lacks.
+helm template "${release[@]}" --no-hooks --kube-version "$(pinned_kubernetes)" > "$out/chart.yaml"
 
 sed "s/VERSION/$version/g" > "$out/roles.sql" << 'SQL'
 create role operator_VERSION login password 'operator_VERSION';

@@ -135,7 +135,7 @@ spec:
   type: Kubernetes
   mode: Enforce
   riskAcceptance:
-    covers: [CreateNotFenced]
+    covers: [CreateNotFenced, WritesNotCovered]
     acceptedBy: pricing
     reason: nobody else may create ConfigMaps
     expires: "2099-01-01T00:00:00Z"

@@ -1,7 +1,7 @@
 //! Upgrades the stored demo of 76ee653: four locks in Kubernetes, PostgreSQL and Redis. See
 //! tests/compat/76ee653/demo/README.md.
 
-use std::{collections::BTreeMap, fs, process::Command};
+use std::{collections::BTreeMap, fs};
 
 use fencedlock::api::Verdict;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{
     RestoredCluster,
     database::SAME_TABLES,
-    first_unrefused,
+    first_unrefused, psql,
     stored::{StoredVersion, version},
 };
 use crate::{
@@ -56,20 +56,7 @@ fn restore_postgres(stored: &StoredVersion, uids: &[(String, String)]) -> pg::Se
          alter role fencedlock password 'fencedlock'; alter role ledger_app password 'ledger_app';
          grant create on database postgres to fencedlock;"
     );
-    // Older versions of psql do not have these commands.
-    let lines: Vec<_> = script
-        .lines()
-        .filter(|line| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict"))
-        .collect();
-    let file = server.dir.join("restore.sql");
-    fs::write(&file, lines.join("\n")).unwrap();
-    let url = server.url("postgres", "postgres");
-    let output = Command::new("psql")
-        .args(["-Xq", "--set=ON_ERROR_STOP=1", &url, "--file"])
-        .arg(file)
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    psql(&server, &script);
     server
 }
 

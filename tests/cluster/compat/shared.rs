@@ -1,0 +1,259 @@
+//! Upgrades the stored demo of 5c6c9cb: keys on shared tables in PostgreSQL and MariaDB, and a fenced
+//! ServiceAccount. See tests/compat/5c6c9cb/demo/README.md.
+
+use std::{collections::BTreeMap, fs};
+
+use fencedlock::api::Verdict;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::{
+    RepeatedWrite, RestoredCluster,
+    database::SAME_TABLES,
+    psql,
+    stored::{StoredVersion, version},
+};
+use crate::{
+    common::eventually,
+    mysql_server::{self as mysql, NOT_OWNER, OK},
+    pg::{self, sqlstate, text},
+    support::{
+        Lab,
+        lab::{CHART, admin},
+        lease::acquired_at,
+        plane::ControlPlane,
+        requests::Requester,
+    },
+};
+
+const KEY: &str = "ü 1";
+const FENCE_ROLE: &str = "fencedlock-writer.default.manager";
+const FENCE_ANNOTATION: &str = "fencedlock.dev/fence";
+
+/// The stored cluster and both databases, on dedicated servers.
+struct Demo {
+    cluster: RestoredCluster,
+    postgres: pg::Server,
+    mariadb: mysql::Server,
+    /// The contents of `claims.env`.
+    claims: BTreeMap<String, String>,
+}
+
+fn sha256(bytes: &[u8]) -> String {
+    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+}
+
+async fn restore_cluster(stored: &StoredVersion) -> RestoredCluster {
+    let plane = ControlPlane::start("compat-shared").for_this_test();
+    let lab = Lab { plane, namespace: "default".into(), admin: admin(plane).await };
+    for command in [
+        "create serviceaccount manager",
+        "create role manager --verb=get,patch --resource=configmaps --resource-name=state",
+        "create rolebinding manager --role=manager --serviceaccount=default:manager",
+        "create rolebinding secrets --clusterrole=fencedlock-secrets --serviceaccount=fencedlock:fencedlock",
+    ] {
+        plane.kubectl(&command.split(' ').chain(["-n", "default"]).collect::<Vec<_>>(), "");
+    }
+    let mut cluster = RestoredCluster { lab, uids: Vec::new(), leases: BTreeMap::new() };
+    let (declared, objects): (Vec<_>, Vec<_>) =
+        stored.items("demo/objects.yaml").into_iter().partition(is_declaration);
+    let status = &declared.iter().find(|item| item["metadata"]["name"] == "manager").unwrap()["status"];
+    for (pod, uid) in [
+        ("manager-a", &status["recentOwners"][0]["podUid"]),
+        ("manager-b", &status["grant"]["term"]["podUid"]),
+    ] {
+        cluster.create_pod("default", "manager", pod);
+        cluster.uids.push((uid.as_str().unwrap().to_owned(), cluster.uid("default", "pod", pod)));
+    }
+    cluster.restore(stored, objects, &declared).await;
+    restore_fence(stored, &cluster);
+    cluster
+}
+
+fn is_declaration(item: &Value) -> bool {
+    item["apiVersion"] == "fencedlock.dev/v1alpha1"
+}
+
+/// Recreates the Role with the ServiceAccount's fence. It contains two hashes that depend on UIDs. A real
+/// upgrade changes no UID, so both are computed again as the release did.
+fn restore_fence(stored: &StoredVersion, cluster: &RestoredCluster) {
+    let policy = "fencedlock-writers-enforce.fencedlock";
+    let uids = [
+        ("rolebinding", FENCE_ROLE),
+        ("validatingadmissionpolicy", policy),
+        ("validatingadmissionpolicybinding", policy),
+    ]
+    .map(|(kind, name)| cluster.uid("fencedlock", kind, name));
+    let prefixed: Vec<_> =
+        uids.iter().flat_map(|uid| [&uid.len().to_be_bytes(), uid.as_bytes()].concat()).collect();
+
+    let roles = stored.items("demo/fence-roles.yaml");
+    let role = roles.iter().find(|role| role["metadata"]["name"] == FENCE_ROLE).unwrap();
+    let old = role["metadata"]["annotations"][FENCE_ANNOTATION].as_str().unwrap();
+    let old_fence: Value = serde_json::from_str(old).unwrap();
+    let new = cluster
+        .with_new_uids(old)
+        .replace(old_fence["settings"]["installation"].as_str().unwrap(), &sha256(&prefixed)[..16]);
+    let rules = cluster
+        .with_new_uids(&role["rules"].to_string())
+        .replace(&sha256(old.as_bytes())[..32], &sha256(new.as_bytes())[..32]);
+    let mut owners = role["metadata"]["ownerReferences"].clone();
+    owners[0]["uid"] = uids[0].clone().into();
+    let role = json!({
+        "apiVersion": role["apiVersion"],
+        "kind": "Role",
+        "metadata": {"name": FENCE_ROLE, "annotations": {FENCE_ANNOTATION: new}, "ownerReferences": owners},
+        "rules": serde_json::from_str::<Value>(&rules).unwrap(),
+    });
+    cluster.lab.plane.kubectl(&["create", "-n", "fencedlock", "-f", "-"], &role.to_string());
+}
+
+/// Both databases restart the key's retention, so that the fixture never expires.
+fn restore_postgres(stored: &StoredVersion, cluster: &RestoredCluster) -> pg::Server {
+    let server = pg::Server::start("compat-shared", &[]);
+    let roles = ["job", "web", "fencedlock"]
+        .map(|role| format!("create role {role} login password '{role}';"))
+        .concat();
+    let script = format!(
+        "create role shop; {roles}
+         grant shop, job, web, pg_read_all_stats, pg_signal_backend to fencedlock;
+         create database shop owner shop;
+         \\connect shop
+         {}
+         {SAME_TABLES};
+         update fencedlock.orders_7f474ac7_keys set taken_at = now();",
+        cluster.with_new_uids(&stored.text("demo/postgres.sql"))
+    );
+    psql(&server, &script);
+    server
+}
+
+fn restore_mariadb(stored: &StoredVersion, cluster: &RestoredCluster) -> mysql::Server {
+    let server = mysql::Server::start(&[]);
+    // The dump has binary values, so each byte is treated as one character.
+    let dump = fs::read(stored.dir.join("demo/mariadb.sql")).unwrap();
+    let dump = cluster.with_new_uids(&dump.into_iter().map(char::from).collect::<String>());
+    let file = server.dir.path().join("restore.sql");
+    fs::write(&file, dump.chars().map(|byte| u8::try_from(byte).unwrap()).collect::<Vec<_>>()).unwrap();
+    server.sql(&stored.text("demo/mariadb-users.sql"));
+    server.sql(&format!("source {}", file.display()));
+    server.sql(&stored.text("demo/mariadb-grants.sql"));
+    server.sql("update fencedlock.key_fences set taken_at = utc_timestamp()");
+    server
+}
+
+/// True if the pod's write is stored, false if the guard refuses it, and otherwise the response.
+async fn write_state(pod: &Requester) -> Result<bool, String> {
+    let reply =
+        pod.merge("/api/v1/namespaces/default/configmaps/state", json!({"data": {"written": "yes"}})).await;
+    match reply.status {
+        200 => Ok(true),
+        403 if reply.message.contains("has no active grant") => Ok(false),
+        _ => Err(format!("{reply:?}")),
+    }
+}
+
+fn keep_writing(pod: &Requester, is_admitted: bool) -> RepeatedWrite {
+    let pod = pod.clone();
+    RepeatedWrite::start(move || {
+        let pod = pod.clone();
+        async move {
+            let result = write_state(&pod).await;
+            (result != Ok(is_admitted)).then(|| format!("{result:?}"))
+        }
+    })
+}
+
+impl Demo {
+    async fn restore(stored: &StoredVersion) -> Self {
+        let cluster = restore_cluster(stored).await;
+        let postgres = restore_postgres(stored, &cluster);
+        let mariadb = restore_mariadb(stored, &cluster);
+        for (secret, url) in
+            [("db", postgres.url("fencedlock", "shop")), ("mysql", mariadb.url("fencedlock"))]
+        {
+            let url = format!("--from-literal=url={url}");
+            cluster.lab.plane.kubectl(&["create", "secret", "generic", secret, "-n", "default", &url], "");
+        }
+        let claims = stored.text("demo/claims.env");
+        let claims = claims.lines().filter_map(|line| line.split_once('='));
+        let claims =
+            claims.map(|(name, claim)| (name.to_owned(), claim.trim_matches('\'').to_owned())).collect();
+        Self { cluster, postgres, mariadb, claims }
+    }
+
+    async fn job(&self) -> tokio_postgres::Client {
+        pg::connect(&self.postgres.url("job", "shop")).await
+    }
+
+    async fn write_orders(&self, claim: &str) -> String {
+        sqlstate(&self.job().await, &format!("set fencedlock.claim = '{claim}'; update orders set id = id"))
+            .await
+    }
+
+    async fn write_stock(&self, claim: &str) -> u16 {
+        self.mariadb.claiming("stock", claim).await.code("insert into depot.stock values ()").await
+    }
+
+    async fn assert_databases_admit_only_stored_owners(&self, when: &str) {
+        assert_eq!(self.write_orders(&self.claims["pg_old"]).await, "FL002", "{when}");
+        assert_eq!(self.write_orders(&self.claims["pg_new"]).await, "ok", "{when}");
+        assert_eq!(self.write_stock(&self.claims["my_old"]).await, NOT_OWNER, "{when}");
+        assert_eq!(self.write_stock(&self.claims["my_new"]).await, OK, "{when}");
+    }
+
+    /// The key gets its next owner in both databases, who can write, while the stored owner no longer can.
+    async fn take_keys(&self) {
+        let take = format!(
+            "select fencedlock.take_key('default/orders', fencedlock.ticket('default/orders'), '{KEY}')"
+        );
+        let claim = text(&self.job().await, &take).await;
+        assert!(claim.starts_with("default/orders=3@"), "{claim}");
+        assert_eq!(self.write_orders(&self.claims["pg_new"]).await, "FL002");
+        assert_eq!(self.write_orders(&claim).await, "ok");
+
+        let mut session = self.mariadb.session("stock").await;
+        let ticket = session.text("call fencedlock.ticket('default/stock')").await;
+        let claim =
+            session.text(&format!("call fencedlock.take_key('default/stock', {ticket}, '{KEY}')")).await;
+        assert!(claim.starts_with("default/stock=3@"), "{claim}");
+        assert_eq!(self.write_stock(&self.claims["my_new"]).await, NOT_OWNER);
+        assert_eq!(self.write_stock(&claim).await, OK);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_three_locks_survive_an_upgrade_and_a_takeover() {
+    let stored = version("5c6c9cb");
+    let demo = Demo::restore(&stored).await;
+    let (cluster, lab) = (&demo.cluster, &demo.cluster.lab);
+    let former = cluster.as_pod("default", "manager", "manager-a").await;
+    let owner = cluster.as_pod("default", "manager", "manager-b").await;
+    eventually("the released policy to take effect", async || {
+        write_state(&former).await == Ok(false) && write_state(&owner).await == Ok(true)
+    })
+    .await;
+    demo.assert_databases_admit_only_stored_owners("before the upgrade").await;
+
+    let (refused, admitted) = (keep_writing(&former, false), keep_writing(&owner, true));
+    cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
+    let operator = cluster.start_operator().await;
+    let declared: Vec<_> = stored.items("demo/objects.yaml").into_iter().filter(is_declaration).collect();
+    assert_eq!(declared.len(), 6, "three locks and their boundaries");
+    cluster.assert_reopened(&stored, &declared, &[]).await;
+    demo.assert_databases_admit_only_stored_owners("after the upgrade").await;
+    admitted.assert_always_as_expected("the ServiceAccount's owner").await;
+
+    demo.take_keys().await;
+    cluster.create_pod("default", "manager", "manager-c");
+    lab.lease("manager").put(Some("manager-c"), None, acquired_at(2)).await;
+    lab.until_active("manager", 3, "manager-c").await;
+    assert_eq!(write_state(&owner).await, Ok(false));
+    assert_eq!(write_state(&cluster.as_pod("default", "manager", "manager-c").await).await, Ok(true));
+    for lock in ["orders", "stock", "manager"] {
+        lab.until(lock, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    }
+    refused.assert_always_as_expected("the ServiceAccount's former owner").await;
+    operator.stop().await;
+    lab.plane.command("stop");
+}
