@@ -41,6 +41,21 @@ async fn a_server_that_is_promoted_knows_no_former_owner() {
     }
 }
 
+/// Replication is always asynchronous, so the lockout must not depend on it.
+#[tokio::test]
+async fn a_promoted_replica_that_missed_a_takeover_admits_no_former_owner() {
+    let mut primary = Server::new();
+    let replica = primary.replica(&["aclfile {dir}/users.acl"]);
+    let boundary = primary.boundary(Enforce);
+    activate(&boundary, 41, "a").await;
+    wait_for_reply(&replica, "GET fencedlock:{team/ledger}", "41 ").await;
+    replica.query("REPLICAOF NO ONE").await;
+    activate(&boundary, 42, "b").await;
+    primary.kill();
+    assert!(replica.query("GET fencedlock:{team/ledger}").await.starts_with("41 "));
+    assert_eq!(replica.write(&password("a"), 41).await, "WRONGPASS");
+}
+
 /// Sentinel promotes a replica. The operator is notified immediately, and readmits the owner.
 #[tokio::test]
 async fn owner_continues_after_a_sentinel_failover() {

@@ -40,21 +40,36 @@ fn restart_with_read_only_aclfile(server: &mut Server, content: &str) {
     server.restart_with(&["{dir}/redis.conf", "--aclfile", path.to_str().unwrap()]);
 }
 
-/// The server may replay transactions with the permissions of `default`, so docs/redis.md only switches it off.
+/// Some versions replay transactions with the permissions of `default`.
 #[tokio::test]
-async fn the_append_only_file_keeps_transactions_while_default_is_off() {
-    let mut server = Server::start(&["aclfile {dir}/users.acl", "appendonly yes", "appendfsync always"]);
-    server.query("ACL SETUSER default off ~* &* +@all").await;
-    server.query("ACL SAVE").await;
-    let boundary = server.boundary(Enforce);
-    activate(&boundary, 7, "a").await;
-    assert!(is_proven(&examine(&boundary, 7, "a").await));
-    let mut admin = server.admin().await;
-    for command in ["MULTI", "SET shop:a 1", "SET shop:b kept", "EXEC"] {
-        reply_to(&mut admin, command).await;
+async fn a_server_is_not_durable_exactly_if_a_restart_drops_its_transactions() {
+    for (appendonly, default, is_safe) in [
+        ("yes", "off ~* &* +@all", true),
+        ("yes", "on nopass -@all +ping", false),
+        ("yes", "off", false),
+        ("yes", "off ~other:* +@all", false),
+        ("no", "off", true),
+    ] {
+        let setting = format!("appendonly {appendonly}");
+        let mut server = Server::start(&["aclfile {dir}/users.acl", &setting, "appendfsync always"]);
+        server.query(&format!("ACL SETUSER default reset {default}")).await;
+        server.query("ACL SAVE").await;
+        let boundary = server.boundary(Enforce);
+        activate(&boundary, 7, "a").await;
+        let examined = examine(&boundary, 7, "a").await;
+        let mut admin = server.admin().await;
+        for command in ["MULTI", "SET shop:a 1", "SET shop:b kept", "EXEC", "SET shop:c loaded", "SAVE"] {
+            reply_to(&mut admin, command).await;
+        }
+        server.restart();
+        wait_for_reply(&server, "GET shop:c", "loaded").await;
+        let is_kept = server.query("GET shop:b").await == "kept";
+        assert!(is_kept || !is_safe, "{default}");
+        assert!(is_proven(&examined), "{default}: {examined:#?}");
+        let remedy =
+            examined.not_durable.is_some_and(|risk| risk.contains("ACL SETUSER default off ~* &* +@all"));
+        assert_eq!(remedy, !is_kept, "{default}");
     }
-    server.restart();
-    wait_for_reply(&server, "GET shop:b", "kept").await;
 }
 
 /// The name and rules of the owner "a" of epoch 41.

@@ -225,3 +225,40 @@ async fn a_server_that_refuses_connections_or_hangs_is_reported_until_it_answers
     // A rejected login is an answer.
     tokio::join!(case("op", Proxy::refuse), case("op", Proxy::hold), case("wrong", Proxy::refuse));
 }
+
+#[tokio::test]
+async fn permissions_of_owners_and_on_replicas_are_followed() {
+    let case = async |(is_on_replica, change): (bool, &str)| {
+        let server = Server::new();
+        let replica = server.replica(&["aclfile {dir}/users.acl"]);
+        wait_for_reply(&server, "INFO replication", "state=online").await;
+        let [boundary, _other] = fleet(&server.url("fencedlock", "op")).await;
+        let mut follower = Follower::start(&boundary).await;
+        let node = if is_on_replica { &replica } else { &server };
+        assert_eq!(node.query(change).await, "OK");
+        assert_eq!(follower.wait_for(Guard).await, [], "{change}");
+    };
+    let changes = [
+        (false, "ACL SETUSER fl.team.0.7 +flushall"),
+        (false, "ACL SETUSER fl.team.0.7 nopass"),
+        (false, "ACL SETUSER fl.team.0.7 ~other:*"),
+        (false, "ACL SETUSER fl.team.1.7 ~{0}:*"),
+        (false, "CONFIG SET appendonly yes"),
+        (true, "ACL SETUSER other on >p ~* +@all"),
+    ];
+    join_all(changes.map(case)).await;
+}
+
+#[tokio::test]
+async fn takeovers_and_proofs_cause_no_examination() {
+    let server = Server::new();
+    let boundaries = fleet::<2>(&server.url("fencedlock", "op")).await;
+    let [mut follower, _other] = follow(&boundaries).await;
+    server.wait_for_connections(1).await;
+    activate(&boundaries[1], 8, "b").await;
+    assert!(is_proven(&examine(&boundaries[1], 8, "b").await));
+    assert!(is_proven(&examine(&boundaries[0], 7, "a").await));
+    commands_per_round(&server).await;
+    server.query("ACL DELUSER fl.team.0.7").await;
+    assert_eq!(follower.wait_for(Unfenced).await, []);
+}

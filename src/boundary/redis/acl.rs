@@ -61,6 +61,8 @@ impl Command {
 pub(super) struct Selector {
     /// The key patterns with write permission.
     pub(super) writable: Vec<String>,
+    /// Whether it may read and write every key.
+    pub(super) has_all_keys: bool,
     /// The command rules in order: whether the rule allows, and what it selects.
     rules: Vec<(bool, String)>,
 }
@@ -111,6 +113,7 @@ impl AclUser {
             } else if let Some(pattern) =
                 ["~", "%W~", "%RW~"].iter().find_map(|prefix| rule.strip_prefix(prefix))
             {
+                selector.has_all_keys |= rule == "~*";
                 selector.writable.push(pattern.to_owned());
             } else if rule == "off" {
                 user.is_disabled = true;

@@ -9,6 +9,7 @@ use redis::Value;
 use super::{
     acl::Command,
     activate::{self, AdmittedOwner, FenceMove, FenceState, GrantChecker, GuardConfig},
+    append_only,
     basis::PolledBasis,
     bypass, cluster,
     error::RedisFailure,
@@ -82,7 +83,7 @@ pub(super) struct NodeLockouts {
     pub(super) users: Vec<bypass::UserPermissions>,
     /// The nodes on which it failed, each with its error.
     pub(super) failed_nodes: Vec<String>,
-    /// The first node on which a restart could bring a former owner back, with the reason.
+    /// The first node on which a restart could bring a former owner back or lose transactions, with the reason.
     pub(super) not_durable: Option<String>,
 }
 
@@ -158,19 +159,22 @@ impl Redis {
         ServerKey { namespace, connection: primary.server.connection_digest(), run_id }
     }
 
-    /// Lists the users that could write the keys on the session's node.
-    pub(super) async fn list_writers(
+    /// Lists the users that could write the keys on the session's node, and returns why it would lose transactions at a
+    /// restart.
+    pub(super) async fn audit_node(
         &self,
         primary: &Primary,
         session: &mut RedisSession,
-    ) -> Result<Vec<bypass::UserPermissions>, RedisFailure> {
-        let key = self.server_key(primary, session.info(&["server"]).await?.run_id());
+    ) -> Result<(Vec<bypass::UserPermissions>, Option<String>), RedisFailure> {
+        let info = session.info(&["server", "persistence"]).await?;
+        let key = self.server_key(primary, info.run_id());
         let read = async {
             let reply = session.query::<Vec<redis::Value>>(&args(["COMMAND"])).await?;
             Ok::<_, RedisFailure>(Command::parse_all(&reply)?.into())
         };
         let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
-        bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await
+        let users = bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await?;
+        Ok((users, append_only::risk(session, &info, &commands).await?))
     }
 
     pub(super) async fn connect(&self) -> Result<(Primary, RedisSession), RedisFailure> {
@@ -307,15 +311,21 @@ impl Redis {
         if !guard.enforces {
             return result;
         }
-        for (name, session) in primary.server.connect_to_others(&primary.topology).await {
+        for (name, session) in primary.server.connect_to_others(&primary.topology.replicas).await {
             let lockout = async {
                 let mut session = session?;
-                if let Some(risk) =
-                    activate::lock_out_on_node(&mut session, guard, below, current_owner).await?.risk()
-                {
-                    result.not_durable.get_or_insert_with(|| format!("{name}: {risk}"));
+                let mut record = |risk: Option<String>| {
+                    if let Some(risk) = risk {
+                        result.not_durable.get_or_insert_with(|| format!("{name}: {risk}"));
+                    }
+                };
+                record(activate::lock_out_on_node(&mut session, guard, below, current_owner).await?.risk());
+                if !audits {
+                    return Ok(Vec::new());
                 }
-                if audits { self.list_writers(primary, &mut session).await } else { Ok(Vec::new()) }
+                let (users, risk) = self.audit_node(primary, &mut session).await?;
+                record(risk);
+                Ok::<_, RedisFailure>(users)
             };
             match lockout.await {
                 Ok(users) => result.users.extend(users),

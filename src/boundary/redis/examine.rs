@@ -100,7 +100,7 @@ impl Redis {
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
         examination.fence = fence(&read_fence(session, &self.guard(primary), owner).await?);
-        let mut users = self.list_writers(primary, session).await?;
+        let (mut users, replay_risk) = self.audit_node(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
         if owner.is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none()) {
             examination.notes.push(
@@ -110,7 +110,10 @@ impl Redis {
             );
         }
         examination.notes.extend(
-            store.predicted_risk().map(|risk| format!("mode Enforce would report FenceNotDurable: {risk}")),
+            store
+                .predicted_risk()
+                .or(replay_risk)
+                .map(|risk| format!("mode Enforce would report FenceNotDurable: {risk}")),
         );
         examination.notes.extend(bypass::default_user_limit(&users, &exempt).map(|limit| limit.detail));
         examination.notes.extend(store.notes());
@@ -176,13 +179,13 @@ impl Redis {
             store.save(session).await?.risk()
         };
         examination.notes.extend(store.notes());
-        let mut users = self.list_writers(primary, session).await?;
+        let (mut users, replay_risk) = self.audit_node(primary, session).await?;
         // Each server has users of its own.
         let current_owner = owner.map(admitted).filter(|owner| owner.epoch == state.epoch);
         let lockouts = self
             .lock_out_on_other_nodes(primary, &self.guard(primary), state.epoch, current_owner.as_ref(), true)
             .await;
-        examination.not_durable = risk.or(lockouts.not_durable);
+        examination.not_durable = risk.or(replay_risk).or(lockouts.not_durable);
         users.extend(lockouts.users);
         users.sort_by(|a, b| a.name.cmp(&b.name));
         users.dedup();

@@ -21,6 +21,10 @@ impl Info {
         self.field("run_id").chars().take(12).collect()
     }
 
+    pub(super) fn has_append_only_file(&self) -> bool {
+        self.field("aof_enabled") == "1"
+    }
+
     /// The host and port of each connected replica: `slave0:ip=10.0.0.7,port=6379,state=online,…`.
     pub(super) fn replicas(&self) -> impl Iterator<Item = (String, u16)> {
         let replicas =

@@ -12,10 +12,13 @@
 //! - `examine` runs the audits and the proof.
 //! - `poll` detects changes between examinations.
 //! - `shared_poll` reads a `snapshot` for all boundaries of a primary on one connection.
+//! - `users` reduces the ACL rules to what polls compare.
 //! - `persistence` keeps former owners out of the server's files.
+//! - `append_only` detects a server that loses transactions at a restart.
 
 mod acl;
 mod activate;
+mod append_only;
 mod backend;
 mod basis;
 mod bypass;
@@ -37,6 +40,7 @@ mod shared_poll;
 mod shared_state;
 mod snapshot;
 mod template;
+mod users;
 pub(super) mod worker;
 
 pub use backend::{Redis, RedisBoundaryRef};

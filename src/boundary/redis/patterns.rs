@@ -35,6 +35,11 @@ fn parts(pattern: &str) -> Vec<PatternPart> {
 
 /// Whether some key matches both.
 pub(super) fn overlap(left: &str, right: &str) -> bool {
+    // Each poll compares the patterns of all locks, and most differ in their literal beginnings.
+    let is_literal = |byte: &u8| !b"*?[\\".contains(byte);
+    if left.bytes().take_while(is_literal).zip(right.bytes().take_while(is_literal)).any(|(a, b)| a != b) {
+        return false;
+    }
     let left = parts(left);
     let right = parts(right);
     // Work backwards, recording whether each pair of suffixes can match the same text.

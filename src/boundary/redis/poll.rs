@@ -32,6 +32,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(4);
 struct LastPoll {
     nodes: BTreeSet<Address>,
     epoch: u64,
+    /// The last digest of the users on the other nodes.
+    node_users: Option<String>,
 }
 
 impl Redis {
@@ -47,13 +49,19 @@ impl Redis {
             // The examination fails too, and is retried.
             Err(_) => return,
         };
-        self.polled.forget_unless(&examined);
+        self.polled.forget_unless(examined);
     }
 
     fn basis(&self, Snapshot { server, fence }: &Snapshot) -> ProofBasis {
+        let (users, keys) = (&server.users, &self.spec.keys);
+        let owner = fence.users.get(&fence.epoch).zip(fence.holder.as_deref().and_then(password_hash));
         ProofBasis {
             server: server.identity.clone(),
-            other_users: server.other_users.clone(),
+            has_append_only_file: server.has_append_only_file,
+            other_users: users.others.clone(),
+            owner_commands: users.owner_commands.clone(),
+            has_wrong_access: owner.is_some_and(|(user, hash)| users.is_altered(user, hash, keys))
+                || users.has_foreign_writer(&self.names, keys),
             has_former_owner: self.mode == GuardMode::Enforce && fence.former_owner().is_some(),
             is_at_risk: fence.is_at_risk,
         }
@@ -98,6 +106,10 @@ impl Redis {
     ) -> Result<(), RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         let mut snapshot = snapshot::read_one(&primary.server, &mut session, &primary.names).await?;
+        if last.node_users.is_none() {
+            snapshot.server.node_users =
+                Some(snapshot::read_node_users(&primary.server, &snapshot.server).await);
+        }
         let poll =
             self.shared.polls.get_or_default(self.server_key(&primary, primary.topology.run_id.clone()));
         let subscription = poll.join(&primary.server, session, &primary.names);
@@ -137,14 +149,12 @@ impl Redis {
     /// not reach.
     async fn needs_examination(&self, primary: &Primary, snapshot: &Snapshot, last: &mut LastPoll) -> bool {
         let epoch = snapshot.fence.epoch;
-        let mut nodes = snapshot.server.nodes.clone();
-        if !primary.names.in_cluster {
-            // Sentinel also knows the replicas that are disconnected.
-            nodes.extend(primary.server.known_nodes());
-        }
-        let before = std::mem::replace(last, LastPoll { nodes, epoch });
+        let nodes = snapshot.server.nodes.clone();
+        let node_users = snapshot.server.node_users.as_ref().or(last.node_users.as_ref()).cloned();
+        let before = std::mem::replace(last, LastPoll { nodes, epoch, node_users });
         // A new node may know any former owner.
-        if self.polled.update(self.basis(snapshot)) || !last.nodes.is_subset(&before.nodes) {
+        let have_nodes_changed = !last.nodes.is_subset(&before.nodes) || last.node_users != before.node_users;
+        if self.polled.update(self.basis(snapshot)) || have_nodes_changed {
             return true;
         }
         if before.epoch == epoch {

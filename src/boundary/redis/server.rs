@@ -66,6 +66,7 @@ pub(super) struct Topology {
     /// The addresses of the connected replicas.
     pub(super) replicas: Vec<Address>,
     pub(super) is_in_cluster: bool,
+    pub(super) has_append_only_file: bool,
 }
 
 impl RedisServer {
@@ -228,12 +229,12 @@ impl RedisServer {
         RedisFailure::Connect { field: self.field, address: self.info.addr().to_string(), source }
     }
 
-    /// Connects to each other node that has or may receive the data.
+    /// Connects to each of the other nodes that have or may receive the data.
     pub(super) async fn connect_to_others(
         &self,
-        topology: &Topology,
+        addresses: &[Address],
     ) -> Vec<(String, Result<RedisSession, RedisFailure>)> {
-        let addresses: std::collections::BTreeSet<_> = topology.replicas.iter().collect();
+        let addresses: std::collections::BTreeSet<_> = addresses.iter().collect();
         let connections = addresses.into_iter().map(async |address| match address {
             (id, 0) => (
                 format!("node {id}"),
@@ -309,7 +310,7 @@ impl RedisSession {
     /// # Errors
     /// The server is not a primary, or this version cannot guard it.
     pub(super) async fn topology(&mut self) -> Result<Topology, RedisFailure> {
-        topology(&self.info(&["server", "replication", "cluster"]).await?)
+        topology(&self.info(&["server", "replication", "cluster", "persistence"]).await?)
     }
 
     /// Reads sections of `INFO`.
@@ -362,6 +363,7 @@ fn topology(info: &Info) -> Result<Topology, RedisFailure> {
         run_id,
         replicas: info.replicas().collect(),
         is_in_cluster,
+        has_append_only_file: info.has_append_only_file(),
     })
 }
 

@@ -13,7 +13,7 @@ use super::{
     error::{Cause, RedisFailure},
     names::RedisNames,
     server::{RedisServer, RedisSession, args},
-    snapshot::{self, Fences, KeyRead, OtherUsers, ServerState, Snapshot},
+    snapshot::{self, Fences, KeyRead, ServerState, Snapshot},
 };
 
 /// The time between two rounds.
@@ -83,9 +83,11 @@ struct Poller {
     in_cluster: bool,
     /// The cluster node's slots at the last check.
     slots: String,
-    /// The users' rules when `MGET` was denied. Each denial is recorded in `ACL LOG`, so the command is
+    /// The digest of the users' rules when `MGET` was denied. Each denial is recorded in `ACL LOG`, so the command is
     /// tried again only after they have changed.
-    mget_denied_under: Option<OtherUsers>,
+    mget_denied_under: Option<String>,
+    /// Whether this round reads the other nodes. Every second one does, because it connects to each.
+    reads_nodes: bool,
 }
 
 impl Poller {
@@ -97,6 +99,7 @@ impl Poller {
             in_cluster: names.in_cluster,
             slots: String::new(),
             mget_denied_under: None,
+            reads_nodes: true,
         }
     }
 
@@ -168,16 +171,22 @@ impl Poller {
     async fn read(&mut self, locks: &[RedisNames]) -> Result<(ServerState, Fences), RedisFailure> {
         let tries_mget = locks.len() > 1 && !self.in_cluster && self.mget_denied_under.is_none();
         let key_read = if tries_mget { KeyRead::Together } else { KeyRead::Separately };
-        let (server, fences) = match snapshot::read(&self.server, &mut self.session, locks, key_read).await {
+        let (mut server, fences) = match snapshot::read(&self.server, &mut self.session, locks, key_read)
+            .await
+        {
             Err(error) if tries_mget && error.driver_cause().is_some_and(Cause::is_command_unavailable) => {
                 let (server, fences) =
                     snapshot::read(&self.server, &mut self.session, locks, KeyRead::Separately).await?;
-                self.mget_denied_under = Some(Arc::clone(&server.other_users));
+                self.mget_denied_under = Some(server.users.others.clone());
                 (server, fences)
             }
             read => read?,
         };
-        self.mget_denied_under.take_if(|users| *users != server.other_users);
+        self.mget_denied_under.take_if(|users| *users != server.users.others);
+        if self.reads_nodes {
+            server.node_users = Some(snapshot::read_node_users(&self.server, &server).await);
+        }
+        self.reads_nodes = !self.reads_nodes;
         Ok((server, fences))
     }
 }

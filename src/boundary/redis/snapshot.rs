@@ -8,12 +8,10 @@ use super::{
     activate::FenceState,
     cluster::Address,
     error::RedisFailure,
-    names::{RedisNames, is_managed},
+    names::RedisNames,
     server::{RedisServer, RedisSession, Reply, args, parse_reply},
+    users::Users,
 };
-
-/// The rules of all users except owners and canaries, by name.
-pub(super) type OtherUsers = Arc<[(String, Value)]>;
 
 /// The fence of each lock, or why it could not be read.
 pub(super) type Fences = Vec<Result<FenceState, RedisFailure>>;
@@ -22,9 +20,12 @@ pub(super) type Fences = Vec<Result<FenceState, RedisFailure>>;
 #[derive(Clone)]
 pub(super) struct ServerState {
     pub(super) identity: String,
-    /// The connected replicas, or all nodes of the cluster.
+    /// The replicas, or all nodes of the cluster.
     pub(super) nodes: BTreeSet<Address>,
-    pub(super) other_users: OtherUsers,
+    pub(super) users: Arc<Users>,
+    pub(super) has_append_only_file: bool,
+    /// A digest of the users on the other nodes. Only some polls read them.
+    pub(super) node_users: Option<String>,
 }
 
 /// The result of one poll for one boundary.
@@ -63,18 +64,23 @@ pub(super) async fn read(
     let keys = locks.iter().flat_map(RedisNames::fence_keys).collect();
     let (values, users) = read_keys_and_users(session, keys, key_read).await?;
     let mut values = values.into_iter();
-    let mut fences: Vec<_> =
-        locks.iter().map(|names| FenceState::parse(names, &topology.run_id, &mut values, &users)).collect();
+    let mut fences: Vec<_> = locks
+        .iter()
+        .map(|names| FenceState::parse(names, &topology.run_id, &mut values, &users.names))
+        .collect();
     let nodes = if topology.is_in_cluster {
         forget_keyless_owners(session, fences.iter_mut().flatten()).await?;
         server.cluster_nodes(session).await?
     } else {
-        topology.replicas
+        // Sentinel also knows the replicas that are disconnected.
+        topology.replicas.into_iter().chain(server.known_nodes()).collect()
     };
     let state = ServerState {
         identity: topology.identity,
         nodes: nodes.into_iter().collect(),
-        other_users: read_other_users(session, users).await?,
+        users: Arc::new(users),
+        has_append_only_file: topology.has_append_only_file,
+        node_users: None,
     };
     Ok((state, fences))
 }
@@ -84,14 +90,14 @@ async fn read_keys_and_users(
     session: &mut RedisSession,
     keys: Vec<String>,
     key_read: KeyRead,
-) -> Result<(Vec<Reply>, Vec<String>), RedisFailure> {
+) -> Result<(Vec<Reply>, Users), RedisFailure> {
     let mut commands = match key_read {
         KeyRead::Together => vec![[args(["MGET"]), keys].concat()],
         KeyRead::Separately => keys.iter().map(|key| args(["GET", key])).collect(),
     };
-    commands.push(args(["ACL", "USERS"]));
+    commands.push(args(["ACL", "LIST"]));
     let mut replies = session.pipeline(&commands).await?;
-    let users = parse_reply(replies.pop())?;
+    let users = Users::parse(&parse_reply::<Vec<String>>(replies.pop())?);
     if key_read == KeyRead::Together {
         replies = parse_reply::<Vec<Value>>(replies.pop())?.into_iter().map(Ok).collect();
     }
@@ -110,13 +116,15 @@ async fn forget_keyless_owners(
     Ok(())
 }
 
-async fn read_other_users(
-    session: &mut RedisSession,
-    mut users: Vec<String>,
-) -> Result<OtherUsers, RedisFailure> {
-    users.retain(|user| !is_managed(user));
-    let rules = read_rules(session, &users).await?;
-    Ok(users.into_iter().zip(rules).collect())
+/// Digests the users of the nodes other than `server`, or that they cannot be read.
+pub(super) async fn read_node_users(server: &RedisServer, state: &ServerState) -> String {
+    let nodes: Vec<_> = state.nodes.iter().filter(|node| **node != server.address()).cloned().collect();
+    let digests = server.connect_to_others(&nodes).await.into_iter().map(async |(_, session)| {
+        let lines: Vec<String> = session.ok()?.query(&args(["ACL", "LIST"])).await.ok()?;
+        Some(Users::parse(&lines).others)
+    });
+    let digests = futures::future::join_all(digests).await;
+    crate::digest::hash(digests.iter().map(|digest| digest.as_deref().unwrap_or("unreadable")))
 }
 
 async fn read_rules(session: &mut RedisSession, users: &[String]) -> Result<Vec<Value>, RedisFailure> {
