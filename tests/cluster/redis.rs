@@ -2,6 +2,7 @@
 //! refuses the former owner.
 
 use crate::{
+    common::eventually,
     drill::on_call,
     recover::recover,
     redis_server::Server,
@@ -95,6 +96,25 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0 && printed.contains("yes, proven"), "{code} {printed}");
     assert_eq!((second.code(), server.query("ACL USERS").await.contains("fl.")), (123, false));
+}
+
+#[tokio::test]
+async fn a_successor_without_a_password_hash_still_locks_out_the_former_owner() {
+    let lab = Lab::new().await;
+    let server = Server::new();
+    let _operator = lab.operator_with_defaults().await;
+    lab.declare_redis_lock(&server, "Enforce", BoundaryVerdict::Proven).await;
+    let former = format!("x_{}", "a".repeat(64));
+    lab.lease("a").put(Some(&former), Some(0), None).await;
+    lab.until_active("a", 1, &former).await;
+    let user = format!("fl.{}.a.1", lab.namespace);
+    let has_user = async || server.query("ACL USERS").await.contains(&user);
+    assert!(has_user().await);
+
+    lab.lease("a").put(Some("y"), Some(1), None).await;
+    eventually("the former owner's user to be removed", async || !has_user().await).await;
+    let failed = lab.until_condition("a", "EpochActive", "False", "ActivationFailed").await;
+    assert!(failed.message.contains("has no password hash"), "{}", failed.message);
 }
 
 /// Two real workers, one of which stalls: its own output and the server's log show that it was refused.

@@ -295,8 +295,10 @@ pub(super) async fn activate(
             unwatch(session).await?;
             return Ok(done);
         }
+        // The epoch below a grant that cannot be admitted closes the fence, and admits no writer.
+        let newest = owner.epoch + u64::from(owner.holder.is_empty());
         if let Some(grants) = grants
-            && let Some(issued) = grants.newer_epoch(owner.epoch).await?
+            && let Some(issued) = grants.newer_epoch(newest).await?
         {
             unwatch(session).await?;
             return Ok(FenceMove::Superseded(issued, None));
