@@ -109,8 +109,12 @@ async fn activation_waits_for_a_prepared_transaction() {
 
     // The twin: the fence has moved, so without that wait this row would be late.
     assert_eq!(backend.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
+    let mut next = server.worker(2).await;
+    assert_eq!(next.text("start transaction; select count(*) from app.t").await, "1");
     assert_eq!(server.sql("xa commit 'late'; select count(*) from app.t"), "2");
     assert_eq!(activate(&backend, 2).await, Activation::Unchanged);
+    assert_eq!(next.code(INSERT).await, NOT_OWNER, "its snapshot lacks the late row");
+    assert_eq!(next.code(&format!("rollback; {INSERT}")).await, OK);
 }
 
 #[tokio::test]

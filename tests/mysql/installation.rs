@@ -178,6 +178,19 @@ async fn interrupted<T, E>(operation: impl Future<Output = Result<T, E>>, wakeup
 }
 
 #[tokio::test]
+async fn a_declared_table_keeps_its_guard_while_it_has_another_name() {
+    let server = Server::new();
+    let backend = server.enforcing();
+    activate(&backend, 2).await;
+    server.sql("rename table app.t to app.migrating");
+    let repair = ExamineRequest { repair: true, ..Default::default() };
+    let error = backend.examine(&repair).await.unwrap_err();
+    assert!(error.to_string().contains("does not exist"), "{error}");
+    server.sql("rename table app.migrating to app.t");
+    assert_eq!(server.worker(1).await.code(INSERT).await, NOT_OWNER);
+}
+
+#[tokio::test]
 async fn swapped_table_is_guarded_with_privileges_on_that_table_alone() {
     const SWAP: &str =
         "create table shop.new like shop.t; rename table shop.t to shop.old, shop.new to shop.t";

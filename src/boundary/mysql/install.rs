@@ -230,6 +230,10 @@ async fn release_tables(
     installed: &Installed,
     record: &mut Record,
 ) -> Result<()> {
+    // A missing table may have been renamed for a moment, with its triggers.
+    if installed.missing.iter().any(|table| table.name != "*") {
+        return Ok(());
+    }
     let declared = context.spec.declared();
     let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
     for trigger in installed.own_triggers(&context.template).filter(|trigger| !is_declared(&trigger.table)) {

@@ -20,6 +20,10 @@ use crate::{
 /// The tables that all guards of a server share.
 const COMMON_TABLES: [&str; 4] = ["guards", "fences", "key_fences", "key_extensions"];
 
+/// Precedes a fence's claim until the former owner's prepared transactions have ended. No writer's claim
+/// contains it, so such a fence admits no writer.
+pub(super) const CLOSED: char = '\n';
+
 /// The progress of the installation, stored with the guard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -78,9 +82,15 @@ impl GuardRow {
         self.key_lock.is_some() && !self.is_removed
     }
 
+    /// Whether an activation has moved the fence, and has not admitted its holder yet.
+    pub(super) fn is_closed(&self) -> bool {
+        self.claim.as_deref().is_some_and(|claim| claim.starts_with(CLOSED))
+    }
+
     pub(super) fn fence(&self, template: &Template) -> Option<Fence> {
         let prefix = template.claim(self.epoch, "");
-        let holder = self.claim.as_deref().and_then(|claim| Holder::new(claim.strip_prefix(&prefix)?).ok());
+        let claim = self.claim.as_deref().map(|claim| claim.trim_start_matches(CLOSED));
+        let holder = claim.and_then(|claim| Holder::new(claim.strip_prefix(&prefix)?).ok());
         Some(Fence { epoch: Epoch::new(self.epoch).ok()?, holder })
     }
 }
