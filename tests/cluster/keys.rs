@@ -1,6 +1,8 @@
 //! Shared tables and epochs from the database, with a real operator and database.
 
-use fencedlock::api::{Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on};
+use fencedlock::api::{
+    Extended, Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on,
+};
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio_postgres::Client;
@@ -98,6 +100,35 @@ async fn shared_table_is_enforced_after_the_first_claimed_write() {
     for (client, expected) in [(&first, "FL002"), (&unclaimed, "FL001"), (&second, "ok"), (&web, "ok")] {
         assert_eq!(sqlstate(client, UPDATE).await, expected);
     }
+}
+
+/// An application that is rolled back keeps writing, as a role that needs no claim.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_whose_expected_claims_stop_is_unproven_until_the_next_one() {
+    let lab = Lab::new().await;
+    let db = Db::new().await;
+    let web = web_role(&db).await;
+    let mut spec = shared(&db, json!({"name": "t"}), &[&web]);
+    spec["expectClaimsEvery"] = "1h".into();
+    let _operator = start(&lab, &db, critical_lock(), spec).await;
+    let worker = owner(&lab, &db, 1, "x").await;
+    assert_eq!(sqlstate(&worker, UPDATE).await, "ok");
+    until_enforced(&lab).await;
+
+    let two_hours_pass = "select setval(oid, pg_sequence_last_value(oid) - 7200) from pg_class \
+                          where relkind = 'S' and relname ~ '_last_claim$' and relname !~ 'canary'";
+    db.admin.batch_execute(two_hours_pass).await.unwrap();
+    assert_eq!(sqlstate(&db.session(&web).await, UPDATE).await, "ok");
+    let lock = until_status(&lab, "NoClaimSeen", Fenced::No).await;
+    assert_eq!(lock.status.unwrap().verdict, Some(Verdict::Unproven));
+    until_printed(&lab, &["status", "a"], "longer than spec.expectClaimsEvery (1h)").await;
+    let boundaries = kube::Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
+    let times = boundaries.get("db").await.unwrap().additions.status;
+    let silence = times.checked_at.unwrap().0.duration_since(times.last_claim_at.unwrap().0);
+    assert!((119..130).contains(&silence.as_mins()), "{silence:#}");
+
+    assert_eq!(sqlstate(&worker, UPDATE).await, "ok");
+    until_enforced(&lab).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -230,6 +230,10 @@ impl Proofs {
             }
             entry.moved_by = moved_by;
         }
+        if expect_claims_every.is_some() && entry.start.at.is_none() {
+            // Only an examination shows when the next claim is due, and this process has started none.
+            entry.due = Instant::now();
+        }
         let wait = entry.due.saturating_duration_since(Instant::now());
         if !wait.is_zero() {
             return (probes, wait);
@@ -606,7 +610,7 @@ impl Runner {
             Ok(Ok(mut report)) => {
                 let workers = WorkerFindings {
                     check_claims_after: expect_claims_every
-                        .and_then(|expected| check_claims(&mut report, expected, now)),
+                        .map(|expected| check_claims(&mut report, expected, now)),
                     last_claim_at: report.last_claim_at,
                     cannot_terminate: report.cannot_terminate.take(),
                 };
@@ -633,23 +637,23 @@ impl Runner {
     }
 }
 
-/// The time between two examinations while claims are overdue.
-const OVERDUE_CLAIMS_POLL: Duration = Duration::from_mins(1);
+/// The time between two examinations while claims are overdue or could not be read.
+const CLAIMS_POLL: Duration = Duration::from_mins(1);
 
 /// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
 /// again. An incomplete examination may not have read them, and keeps the earlier limits.
-fn check_claims(report: &mut Report, expected: ShortDuration, now: Timestamp) -> Option<Duration> {
+fn check_claims(report: &mut Report, expected: ShortDuration, now: Timestamp) -> Duration {
     if report.examination.unfinished.is_some() {
-        return None;
+        return CLAIMS_POLL;
     }
     match claims::assess(expected, report.last_claim_at, now) {
-        Claims::Recent(remaining) => Some(remaining),
+        Claims::Recent(remaining) => remaining,
         Claims::Overdue(detail) => {
             let limits = &mut report.examination.limits;
             if limits.iter().all(|limit| limit.name != LimitName::NoClaimSeen) {
                 limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail });
             }
-            Some(OVERDUE_CLAIMS_POLL)
+            CLAIMS_POLL
         }
     }
 }
