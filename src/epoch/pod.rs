@@ -44,6 +44,17 @@ pub struct Container {
     pub life: RunState,
 }
 
+impl Container {
+    /// Whether its present process may have been running at `moment`, by the node's clock.
+    pub(crate) fn may_have_run_at(&self, moment: Timestamp) -> bool {
+        match self.life {
+            RunState::Since(started) => started <= moment,
+            RunState::None => false,
+            RunState::Unknown => true,
+        }
+    }
+}
+
 /// A container's state as reported by the kubelet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunState {

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     holder::Holder,
     number::Epoch,
-    pod::{Container, PodView, RunState},
+    pod::{Container, PodView},
     recorded::Grant,
 };
 
@@ -187,6 +187,15 @@ pub fn detect_reuse(
     running_since(earliest).filter(|_| !is_younger).map(|container| ProcessReuse { epoch: None, container })
 }
 
+/// Records an epoch that only closes fences. It has no owner, so it does not separate two terms of the pod that
+/// had the epoch before it.
+#[cfg(feature = "operator")]
+pub(crate) fn skip_closing_epoch(recent: &mut [RecentOwner], closing: Epoch) {
+    for owner in recent.iter_mut().filter(|owner| owner.epoch.get() + 1 == closing.get()) {
+        owner.epoch = closing;
+    }
+}
+
 /// Whether the two epochs are consecutive.
 fn is_consecutive(earlier: &RecentOwner, grant: &Grant) -> bool {
     earlier.epoch.get() + 1 == grant.epoch.get()
@@ -198,17 +207,12 @@ fn container_running_since<'a>(
     named: &'a [String],
     moment: Timestamp,
 ) -> Option<&'a Container> {
-    let may_be_old = |container: &&Container| match container.life {
-        RunState::Since(started) => started <= moment,
-        RunState::None => false,
-        RunState::Unknown => true,
-    };
     let mut candidates = pod.holders(named).peekable();
     debug_assert!(
         candidates.peek().is_some() || pod.containers.is_empty(),
         "a pod's holders are among its containers"
     );
-    candidates.find(may_be_old)
+    candidates.find(|container| container.may_have_run_at(moment))
 }
 
 // Names from earlier releases.
@@ -222,6 +226,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::epoch::pod::RunState;
     use crate::epoch::{recorded::GrantState, term::Term};
 
     const UUIDS: [&str; 2] = ["5f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d", "6f2c0c1e-7d0a-4a53-9a3c-0a5d5f6b7c8d"];

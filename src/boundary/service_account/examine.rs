@@ -32,9 +32,10 @@ const NOT_COUNTED: &str = "NotCounted: the API server sends a warning to each po
 fn drain_assumptions(in_flight: InFlight) -> Option<String> {
     let deadline = "the drain assumes that etcd commits no write after the API server's 34 s deadline";
     match in_flight {
-        InFlight::Drain => {
-            Some(format!("{deadline}, and that no proxy keeps a terminated pod's request alive"))
-        }
+        InFlight::Drain => Some(format!(
+            "{deadline}, that no proxy keeps a terminated pod's request alive, and that a restarted \
+                 process does not write before it leads"
+        )),
         InFlight::FullDrain => Some(deadline.to_owned()),
         InFlight::Ignore => None,
     }

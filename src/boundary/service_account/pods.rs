@@ -60,7 +60,10 @@ pub(super) fn has_exited_since(pod: &Pod, containers: &[String], time: Timestamp
             .filter_map(|state| exit(state)?.finished_at.as_ref())
             .any(|finished| finished.0 > time)
     };
-    PodView::from(pod.clone()).holders(containers).all(|container| has_exited(&container.name))
+    // After the node's clock was set back, an earlier exit can be dated after the running container's start.
+    PodView::from(pod.clone())
+        .holders(containers)
+        .all(|container| has_exited(&container.name) && !container.may_have_run_at(time))
 }
 
 /// Whether the kubelet reports that all of the pod's processes have ended permanently.
@@ -124,6 +127,7 @@ mod tests {
             (exit(11, "Error"), json!({}), &[], false),
             (exit(10, "Error"), json!({}), app, false),
             (running.clone(), json!({}), app, false),
+            (json!({"running": {"startedAt": "2026-01-01T00:00:05Z"}}), exit(11, "Error"), app, false),
             (running.clone(), exit(11, "ContainerStatusUnknown"), app, false),
         ] {
             let pod = json!({"spec": {"containers": [{"name": "app"}, {"name": "proxy"}]},

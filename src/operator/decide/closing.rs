@@ -13,6 +13,7 @@ use crate::{
     epoch::{
         Epoch,
         grant::{GrantDecision, GrantOutcome},
+        mint::TrustedFence,
         recent::RecentOwner,
         recorded::{Grant, GrantState},
     },
@@ -44,7 +45,11 @@ fn blocked_fence<'a>(
 
 /// Whether a fence must be closed on a former owner, and no epoch is left to close it with.
 pub(super) fn needs_epoch(observed: &LockSnapshot, epochs: &GrantDecision, recent: &[RecentOwner]) -> bool {
-    let is_former = |fence: &Fence| holder(&observed.lease).is_none_or(|new| new.as_str() != fence.holder);
+    // The pods of a StatefulSet succeed each other under one name.
+    let is_other_pod = recent.last().zip(observed.pod.uid()).is_some_and(|(last, new)| last.pod_uid != new);
+    let is_former = |fence: &Fence| {
+        is_other_pod || holder(&observed.lease).is_none_or(|new| new.as_str() != fence.holder)
+    };
     let boundaries = observed.boundaries.iter();
     if let Some(grant) = &epochs.grant {
         // A worker may already use the epoch of an active grant.
@@ -67,6 +72,17 @@ pub(super) fn needs_epoch(observed: &LockSnapshot, epochs: &GrantDecision, recen
             .filter(|entry| !observed.unreadable_fences.contains_key(&entry.name))
             .filter_map(|entry| open_fence(observed, entry))
             .any(|fence| is_former(fence) && Some(fence.epoch) == epochs.epoch)
+}
+
+/// Whether a fence admits a holder at the lock's epoch, although no term had that epoch. The cluster was then
+/// restored, and the epoch was issued again to close other fences while this one could not be read.
+pub(super) fn has_forgotten_owner(status: &FencedLockStatus, fences: &[TrustedFence]) -> bool {
+    let is_closing = |epoch: &Epoch| {
+        status.recorded().is_none() && status.terms.first().is_some_and(|term| term.epoch < *epoch)
+    };
+    status.epoch.filter(is_closing).is_some_and(|epoch| {
+        fences.iter().any(|fence| fence.epoch == epoch.get() && !fence.holder.is_empty())
+    })
 }
 
 /// The epoch without a holder that closes a boundary while it cannot admit the grant's holder.

@@ -173,10 +173,17 @@ fn plan_epochs(
     if let Some(grant) = decision.grant.as_mut().filter(|grant| grant.term.pod_uid.is_none()) {
         grant.term.pod_uid = late_pod_uid(observed, grant);
     }
-    let recent_owners = recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
+    let mut recent_owners = recent_owners(observed, before, decision.grant.as_ref(), last_renewal, now);
     if closing::needs_epoch(observed, &decision, &recent_owners) {
+        // A pending grant gives up its epoch for that purpose.
+        let given_up = decision.grant.as_ref().map(|grant| grant.epoch);
+        let highest = decision.epoch;
         decision.add_closing_epoch(&input);
+        if let Some(closing) = given_up.or(decision.epoch).filter(|_| decision.epoch != highest) {
+            recent::skip_closing_epoch(&mut recent_owners, closing);
+        }
     }
+    decision.rolled_back |= decision.epoch != before.epoch && closing::has_forgotten_owner(before, &fences);
     let any = decision.changes(&input) || !retired.is_empty();
     let mints = decision.epoch != before.epoch;
 

@@ -87,3 +87,37 @@ fn a_takeover_without_a_grant_closes_enforcing_fences() {
     observed.fences = vec![TrustedFence { boundary: "other".into(), epoch: 1 << 40, holder: String::new() }];
     assert_eq!(outcome(&observed), (2, closed_at(2)), "an implausible fence");
 }
+
+/// Pod `last` had epoch 1, and pod `x` now holds the Lease, while another boundary is unreadable.
+fn succeeded_during_an_outage(last: &str) -> LockSnapshot {
+    let mut observed = taken_over(guard("Enforce"), lease("x", 1));
+    observed.pod = pod("x", 1);
+    observed.boundaries.push(proven("other"));
+    observed.unreadable_fences = [("other".to_owned(), UnreadFence::Failed("down".into()))].into();
+    let status = Arc::make_mut(&mut observed.lock).status.as_mut().unwrap();
+    status.grant.as_mut().unwrap().term.pod_uid = Some(last.to_owned());
+    observed
+}
+
+#[test]
+fn a_successor_with_the_same_name_in_another_pod_closes_the_fence() {
+    assert_eq!(outcome(&succeeded_during_an_outage("replaced")), (2, closed_at(2)));
+}
+
+#[test]
+fn a_closing_epoch_does_not_count_as_another_owner() {
+    let observed = LockSnapshot { lease: lease("x_restarted", 1), ..succeeded_during_an_outage("x") };
+    let status = decide(&observed).status;
+    assert_eq!((status.epoch, status.recent_owners[0].epoch.get()), (Epoch::new(2).ok(), 2));
+}
+
+#[test]
+fn a_holder_at_a_closing_epoch_reveals_a_restore() {
+    let observed = succeeded_during_an_outage("replaced");
+    let observed = recorded(observed.clone(), &decide(&observed));
+    for (holder, is_rolled_back) in [("", false), ("b", true)] {
+        let fences = vec![TrustedFence { boundary: "other".into(), epoch: 2, holder: holder.into() }];
+        let readable = LockSnapshot { fences, unreadable_fences: BTreeMap::new(), ..observed.clone() };
+        assert_eq!(decide(&readable).grant.rolled_back, is_rolled_back, "{holder:?}");
+    }
+}
