@@ -257,8 +257,6 @@ pub mod reason {
         RENEWING = "Renewing";
         /// The holder has not renewed its Lease within the Lease's duration.
         RENEWALS_STOPPED = "RenewalsStopped";
-        /// The guard has seen no valid claim for longer than `spec.expectClaimsEvery`.
-        CLAIMS_STOPPED = "ClaimsStopped";
         /// The operator lacks a privilege or a server setting that it needs to terminate a stalled owner.
         TERMINATION_UNAVAILABLE = "TerminationUnavailable";
         /// The operator stopped because its installation is being deleted, and withdrew the verdict.
