@@ -31,7 +31,7 @@ pub struct RecentOwner {
     pub pod_uid: String,
     /// The epoch that the pod had.
     pub epoch: Epoch,
-    /// When its grant ended, by the operator's clock.
+    /// When its term ended: at its last renewal or, if the operator missed that, shortly after the takeover.
     pub until: Time,
     /// The UUID suffix of the holder identity, which client-go generates at each start. A different UUID
     /// means a different process, provided that all containers started after `acquired`.
