@@ -10,7 +10,7 @@ help: ## list the commands
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
 SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-redis test-clients test-cluster test-controllers test-demo test-campaign e2e
-SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
+SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
 # Runs a benchmark with the static binary that the image ships.
@@ -82,6 +82,13 @@ test-clients: ## test the Python, Java and Go libraries, their examples and the 
 	@hack/deps.sh $@
 	$(BUILD)
 	hack/clients-test.sh
+	CLIENTS_RELEASE=5c6c9cb hack/clients-test.sh -m core
+
+.PHONY: test-clients-released
+test-clients-released: ## run every scenario with the released worker libraries against the current guards
+	@hack/deps.sh test-clients
+	$(BUILD)
+	for copy in tests/compat/*/clients; do CLIENTS_RELEASE=$$(basename "$${copy%/*}") hack/clients-test.sh || exit; done
 
 .PHONY: test-cluster
 test-cluster: ## test on a real control plane
