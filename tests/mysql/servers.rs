@@ -109,6 +109,19 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     assert_eq!(repeating.await, Ok(Activation::Unchanged));
 }
 
+/// After a TRUNCATE that failed on a full disk, MariaDB 10.11 cannot recover from a crash.
+#[tokio::test]
+async fn proofs_truncate_no_table() {
+    let server = Server::new();
+    let backend = server.enforcing();
+    activate(&backend, 1).await;
+    let truncations = || server.sql("show global status like 'Com_truncate'");
+    let before = truncations();
+    prove(&backend).await;
+    prove(&backend).await;
+    assert_eq!(truncations(), before);
+}
+
 #[tokio::test]
 async fn tls_verifies_the_certificate_and_the_host() {
     let mut server = Server::new();

@@ -99,17 +99,32 @@ impl MySqlCanary<'_> {
         )
     }
 
+    /// Empties the canary, and resets its fence. It deletes as an owner instead of using TRUNCATE: if that fails
+    /// on a full disk, MariaDB cannot recover from a crash that follows.
     async fn clear(&mut self) -> Result<()> {
+        self.reset_fence().await?;
+        if self.marker().await?.is_some() {
+            let claim = set_claim(Some(&self.new_owner(1).await?));
+            match self.control.run(&format!("{claim}; delete from {}", self.table.quoted())).await {
+                // The probes report a guard that refuses its owner.
+                Ok(()) | Err(Error::Server { number: NO_CLAIM | NOT_OWNER, .. }) => {}
+                Err(error) => return Err(error),
+            }
+            self.reset_fence().await?;
+        }
+        Ok(())
+    }
+
+    async fn reset_fence(&mut self) -> Result<()> {
         let template = &self.context.template;
         if GuardRow::read(self.control, template).await?.is_none() {
             self.control.run(&install::create_rows(template)).await?;
         }
         let key = template.key();
         let reset = format!(
-            "truncate table {}; update {SCHEMA}.fences set epoch = 0, claim = null, ticket_floor = 0, \
-             pending_floor = 0 where guard = {key}; update {SCHEMA}.key_fences set epoch = 0, claim = null where \
-             guard = {key} and key_hash = unhex(sha2('', 256))",
-            self.table.quoted()
+            "update {SCHEMA}.fences set epoch = 0, claim = null, ticket_floor = 0, pending_floor = 0 where \
+             guard = {key}; update {SCHEMA}.key_fences set epoch = 0, claim = null where guard = {key} and \
+             key_hash = unhex(sha2('', 256))"
         );
         self.control.run(&reset).await?;
         if template.has_keys {
