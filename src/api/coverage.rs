@@ -29,7 +29,8 @@ pub struct Coverage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 320)))]
     pub writers: Vec<String>,
-    /// Why the permissions are unknown. This counts as `WritesNotCovered`.
+    /// Why the permissions are unknown, which counts as `WritesNotCovered`. For a ServiceAccount boundary, a
+    /// note that the controller's effects outside the API server are unknown, which does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub not_checked: Option<String>,

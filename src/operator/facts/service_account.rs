@@ -2,7 +2,7 @@
 
 use crate::{
     api::{BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus},
-    audit::systems::external_effects,
+    audit::systems::{external_effects, unknown_effects},
     operator::{objects::key::key_of, shard::Shard},
     verdict::{
         evidence::BoundaryFindings,
@@ -35,20 +35,23 @@ pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountF
     let pod_namespace = lease.as_ref().and_then(|lease| lease.pod_namespace.as_deref());
 
     let images = shard.proofs.images(boundary);
-    let mut effects = external_effects(&images, lease.as_ref().map(|lease| lease.name.as_str()));
+    let lease_name = lease.as_ref().map(|lease| lease.name.as_str());
+    let mut effects = external_effects(&images, lease_name);
     // Before the first examination, and while the account has no pods, the recorded result still applies.
     if effects.is_empty() && images.is_empty() && boundary.status.as_ref().is_some_and(records_effects) {
         effects.push("the controller is known to act outside the API server".to_owned());
     }
-    let is_delegated = !effects.is_empty() && shard.boundary_of_type(&lock, BoundaryType::External).is_some();
-    Some(AccountFacts {
-        limits: service_account::limits(&boundary.spec, &effects, is_delegated),
-        coverage: service_account::coverage(
-            &boundary.spec,
-            pod_namespace.unwrap_or_else(|| lock.namespace()),
-            is_delegated,
-        )?,
-    })
+    let has_external = shard.boundary_of_type(&lock, BoundaryType::External).is_some();
+    let is_delegated = !effects.is_empty() && has_external;
+    let pod_namespace = pod_namespace.unwrap_or_else(|| lock.namespace());
+    let mut coverage = service_account::coverage(&boundary.spec, pod_namespace, is_delegated)?;
+    let was_unknown = || {
+        boundary.status.as_ref().and_then(|status| status.coverage.as_ref()?.not_checked.as_ref()).is_some()
+    };
+    if !has_external && (!images.is_empty() || was_unknown()) {
+        coverage.not_checked = unknown_effects(&images, lease_name).map(str::to_owned);
+    }
+    Some(AccountFacts { limits: service_account::limits(&boundary.spec, &effects, is_delegated), coverage })
 }
 
 fn records_effects(status: &WriteBoundaryStatus) -> bool {

@@ -243,6 +243,8 @@ async fn all_three_locks_survive_an_upgrade_and_a_takeover() {
     cluster.assert_reopened(&stored, &declared, &[]).await;
     demo.assert_databases_admit_only_stored_owners("after the upgrade").await;
     admitted.assert_always_as_expected("the ServiceAccount's owner").await;
+    let status = lab.fencedlock(&["status", "manager"]);
+    assert!(status.contains("does not know this controller"), "{status}");
 
     demo.take_keys().await;
     cluster.create_pod("default", "manager", "manager-c");
