@@ -83,8 +83,9 @@ impl Field {
     /// `names` stand for the values from `min` on.
     fn parse(text: &str, min: u64, max: u64, names: &[&str]) -> Option<Self> {
         let value = |text: &str| {
-            let named = (min..).zip(names).find(|(_, name)| name.eq_ignore_ascii_case(text));
-            named
+            (min..)
+                .zip(names)
+                .find(|(_, name)| name.eq_ignore_ascii_case(text))
                 .map(|(value, _)| value)
                 .or_else(|| text.parse().ok())
                 .filter(|value| (min..=max).contains(value))

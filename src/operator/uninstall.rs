@@ -106,7 +106,7 @@ impl OwnDeployment {
             }
             existed = deployment.is_some_and(|deployment| deployment.metadata.deletion_timestamp.is_none());
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 
     /// A failed read is no evidence. Kubernetes may stop a namespace's pods before it deletes the Deployments.

@@ -159,7 +159,7 @@ async fn create_procedures(session: &mut Session, template: &Template, installed
                 )));
             }
             Some(Some(_)) => {
-                session.run(&format!("drop procedure if exists {SCHEMA}.{}", procedure.name)).await?
+                session.run(&format!("drop procedure if exists {SCHEMA}.{}", procedure.name)).await?;
             }
             None => {}
         }

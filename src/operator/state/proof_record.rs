@@ -92,6 +92,17 @@ pub(super) struct ExaminationStart {
     pub(super) counter: Option<u64>,
 }
 
+impl ExaminationStart {
+    pub(super) fn new(status: Option<&WriteBoundaryStatus>, is_keyed: bool, now: Timestamp) -> Self {
+        Self {
+            at: Some(now),
+            // The highest epoch of all keys cannot be compared with the fence of another kind of guard.
+            epoch: status.filter(|status| !is_keyed || status.keys.is_some()).and_then(fence_epoch),
+            counter: status.and_then(|status| status.guard_counter),
+        }
+    }
+}
+
 /// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
 pub(crate) type KnownFence = Option<(Epoch, String)>;
 

@@ -248,12 +248,7 @@ impl Proofs {
         let is_activated = fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         // Any change from here on triggers another examination.
         entry.needs_reexamination = false;
-        entry.start = ExaminationStart {
-            at: Some(now),
-            // The highest epoch of all keys cannot be compared with the fence of another kind of guard.
-            epoch: status.filter(|status| !entry.is_keyed || status.keys.is_some()).and_then(fence_epoch),
-            counter: status.and_then(|status| status.guard_counter),
-        };
+        entry.start = ExaminationStart::new(status, entry.is_keyed, now);
         let examine_request = ExamineRequest {
             repair: entry.findings.guard_altered.is_some(),
             is_known,
