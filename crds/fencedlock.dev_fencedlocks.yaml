@@ -573,7 +573,7 @@ spec:
                       maxLength: 36
                       type: string
                     until:
-                      description: When its grant ended, by the operator's clock.
+                      description: "When its term ended: at its last renewal or, if the operator missed that, shortly after the takeover."
                       format: date-time
                       type: string
                   required:

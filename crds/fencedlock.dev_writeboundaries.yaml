@@ -1632,7 +1632,9 @@ spec:
                     - names
                     type: object
                   notChecked:
-                    description: Why the permissions are unknown. This counts as `WritesNotCovered`.
+                    description: |-
+                      Why the permissions are unknown, which counts as `WritesNotCovered`. For a ServiceAccount boundary, a
+                      note that the controller's effects outside the API server are unknown, which does not.
                     maxLength: 512
                     type: string
                   scope:
