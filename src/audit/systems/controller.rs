@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::json;
 
-use super::definition::NameTemplates;
+use super::name_templates::NameTemplates;
 use crate::api::{LimitName, WriteException};
 
 /// A controller and its requirements for a boundary of type ServiceAccount.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{controller::KnownController, source_pattern::SourcePattern};
+use super::{controller::KnownController, name_templates::NameTemplates, source_pattern::SourcePattern};
 use crate::api::{BoundaryType, ShortDuration, TokenKind};
 
 /// The definition of an application or library that the audit recognises.
@@ -66,24 +66,6 @@ pub(super) struct MatchCondition {
     pub(super) config: Option<String>,
     pub(super) annotation: Option<String>,
     pub(super) kind: Option<String>,
-}
-
-/// One template, or a list of templates of which the first that can be resolved is used.
-#[derive(Clone, Debug, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(untagged)]
-pub(super) enum NameTemplates {
-    One(String),
-    Several(Vec<String>),
-}
-
-impl NameTemplates {
-    pub(super) fn all(&self) -> &[String] {
-        match self {
-            Self::One(text) => std::slice::from_ref(text),
-            Self::Several(texts) => texts,
-        }
-    }
 }
 
 /// The definition of a lock that the system acquires.

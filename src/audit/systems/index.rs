@@ -11,9 +11,9 @@ use serde_json::Value;
 use super::{
     controller::KnownController,
     definition::{
-        ChartContainer, IdentitySource, LockEntry, MatchCondition, NameTemplates, ResolvedName, System,
-        SystemLock,
+        ChartContainer, IdentitySource, LockEntry, MatchCondition, ResolvedName, System, SystemLock,
     },
+    name_templates::NameTemplates,
     signs::{SignId, SignIndex, SignMatcher, SignSet, SignSources},
     source_pattern::SourcePattern,
 };

@@ -7,6 +7,7 @@
 mod controller;
 mod definition;
 mod index;
+mod name_templates;
 mod settings_file;
 mod signs;
 mod source_pattern;

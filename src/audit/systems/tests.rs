@@ -14,8 +14,9 @@ use serde_json::Value;
 
 use super::{
     controller::KnownController,
-    definition::{LockEntry, MatchCondition, NameTemplates, System},
+    definition::{LockEntry, MatchCondition, System},
     index::{FILES, catalog, external_effects},
+    name_templates::NameTemplates,
 };
 use crate::api::{BoundaryType, LimitName, TokenKind};
 use crate::audit::{
