@@ -103,19 +103,17 @@ async fn a_holder_that_stops_renewing_is_reported_and_keeps_its_grant() {
     let operator = lab.operator().await;
     lab.declare("a", "EfficiencyOnly").await;
     let lease = lab.lease("a");
-    let mut spec = lease.put(Some("x"), Some(0), acquired_at(0)).await.spec.unwrap();
+    let spec = lease.put(Some("x"), Some(0), acquired_at(0)).await.spec;
     let active = lab.until_active("a", 1, "x").await;
     assert_eq!(condition(&active, on::LEASE_RENEWED).status, "True");
 
-    spec.lease_duration_seconds = Some(1);
-    lease.put_spec(Some(spec.clone())).await;
+    lease.shorten().await;
     let stopped = lab.until_condition("a", on::LEASE_RENEWED, "False", "RenewalsStopped").await;
     assert!(lab.until_event("RenewalsStopped", "a").await.starts_with("\"x\" has not renewed"));
 
     // A new process has not watched the Lease for long enough, and must not call it renewed.
     operator.stop().await;
-    spec.lease_duration_seconds = Some(3_600);
-    lease.put_spec(Some(spec)).await;
+    lease.put_spec(spec).await;
     let operator = lab.operator().await;
     eventually("a reconcile", async || operator.reconciles_of(&lab, "a") > 0).await;
     lab.until_idle(&operator, "a").await;

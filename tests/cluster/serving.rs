@@ -104,23 +104,22 @@ async fn dashboard_and_alert_metrics_are_served() {
     }
 }
 
-/// An expired Lease only increments a metric. The operator does not end the term.
+/// An expired Lease increments a metric. The operator does not end the term.
 #[tokio::test]
 async fn a_lease_that_runs_out_is_counted() {
     let lab = Lab::new().await;
     let operator = lab.operator().await;
     lab.declare("a", "CorrectnessCritical").await;
     let lease = lab.lease("a");
-    let mut object = lease.put(Some("x"), Some(0), acquired_at(0)).await;
+    lease.put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
     lab.until_idle(&operator, "a").await;
-    object.spec.as_mut().unwrap().lease_duration_seconds = Some(1);
-    lease.put_spec(object.spec).await;
+    lease.shorten().await;
     until(&operator, "/metrics", |_, text| text.contains("fencedlock_lease_renewal_failures_total 1")).await;
     let lock = lab.until_active("a", 1, "x").await;
     lease.renew().await;
     until(&operator, "/metrics", |_, text| text.contains("fencedlock_lease_renewal_failures_total 2")).await;
-    assert_eq!(lab.locks().get("a").await.unwrap().metadata.resource_version, lock.metadata.resource_version);
+    assert_eq!(lab.locks().get("a").await.unwrap().status.unwrap().grant, lock.status.unwrap().grant);
 }
 
 /// An operator client behind a proxy, with settings that make watches time out after two seconds.

@@ -25,6 +25,7 @@ async fn an_expired_proof_and_lease_are_shown_as_expired() {
     let operator = enforced(&lab, &db).await;
     status_with(&lab, "Verdict:      Enforced").await;
     operator.stop().await;
+    lab.lease("a").shorten().await;
     status_with(&lab, "Grant:        expired").await;
     let output = status_with(&lab, "Verdict:      Unproven (ProofExpired)").await;
     assert!(

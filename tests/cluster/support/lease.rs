@@ -22,7 +22,7 @@ pub fn acquired_at(seconds: i64) -> Option<MicroTime> {
 }
 
 impl LeaseClient {
-    /// Creates or overwrites the Lease's spec.
+    /// Creates or overwrites the Lease's spec. It outlasts the test, because a lapse changes the lock's status.
     pub async fn put(
         &self,
         holder: Option<&str>,
@@ -34,7 +34,7 @@ impl LeaseClient {
             lease_transitions: transitions,
             acquire_time: acquired,
             renew_time: Some(MicroTime(Timestamp::now())),
-            lease_duration_seconds: Some(15),
+            lease_duration_seconds: Some(3_600),
             ..LeaseSpec::default()
         };
         self.put_spec(Some(spec)).await
@@ -55,6 +55,12 @@ impl LeaseClient {
                 self.api.create(&PostParams::default(), &lease).await.unwrap()
             }
         }
+    }
+
+    /// Makes the Lease expire in a second, as if its holder had stopped.
+    pub async fn shorten(&self) {
+        let spec = self.api.get(&self.name).await.unwrap().spec.unwrap();
+        self.put_spec(Some(LeaseSpec { lease_duration_seconds: Some(1), ..spec })).await;
     }
 
     /// Renews the Lease, changing only `renewTime`.
