@@ -141,7 +141,7 @@ async fn commands_report_an_opened_account_guard_and_a_stopped_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_report_the_emergency_command_for_objects() {
-    let plane = start_guarded_plane("emergency").for_this_test();
+    let plane = start_guarded_plane("opened-guard").for_this_test();
     let objects = ObjectFixture::on(plane).await;
     let lab = &objects.lab;
     let operator = objects.start_operator();

@@ -137,9 +137,10 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         (&["Enforced", "Yes", "1", "3/3"].map(str::to_owned)[..], &["old", "Active"].map(str::to_owned)[..])
     );
 
+    // The first successor gets no grant, and epoch 2 closes the other two fences on the former owner.
     failing.behave(Behaviour::Gone);
     for (turn, (behaviour, holder, epoch)) in
-        (1..).zip([(Behaviour::Gone, "new", "1"), (Behaviour::Refuses, "newer", "2")])
+        (1..).zip([(Behaviour::Gone, "new", "2"), (Behaviour::Refuses, "newer", "3")])
     {
         // Change the holder while minting is blocked. Otherwise the previous holder could get the epoch.
         lab.lease("a").put(Some(holder), Some(turn), acquired_at(turn.into())).await;
@@ -151,6 +152,7 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         let is_blocked = |s: &FencedLockStatus| {
             let owner = s.owner.as_ref().filter(|owner| owner.holder.as_deref() == Some(holder));
             s.epoch.is_some_and(|minted| minted.to_string() == epoch)
+                && s.boundary_summary.as_deref() == Some("2/3")
                 && owner.is_some_and(|owner| owner.grant == OwnerGrant::Blocked)
         };
         let stuck = lab.until("a", "a blocked grant", is_blocked).await;
@@ -176,7 +178,7 @@ async fn blocked_lock_is_not_shown_as_healthy() {
         );
     }
     failing.behave(Behaviour::Honest);
-    lab.until("a", "recovery", |s| is_green(s) && is_active(s, 2, "newer")).await;
+    lab.until("a", "recovery", |s| is_green(s) && is_active(s, 3, "newer")).await;
 }
 
 /// A risk acceptance expires without any object changing. A warning precedes the new verdict.

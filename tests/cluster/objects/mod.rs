@@ -532,8 +532,8 @@ async fn reacquiring_process_waits_until_it_restarts() {
     }
     assert_eq!(
         status.recent_owners.iter().map(|owner| owner.epoch.get()).collect::<Vec<_>>(),
-        [2, 3],
-        "the process of epoch 1 has exited"
+        [2, 4],
+        "the process of epoch 1 has exited, and epoch 4 only closed the fence on that of epoch 3"
     );
     // The guard admits a write that changes nothing, so each one differs.
     let write = async || a.merge(&web, data(&Timestamp::now().to_string())).await.status;

@@ -313,10 +313,11 @@ impl Lab {
             "metadata": {"name": name},
             "spec": spec,
         });
-        self.boundaries()
+        Api::<fencedlock::api::Extended<WriteBoundary>>::namespaced(self.admin.clone(), &self.namespace)
             .create(&PostParams::default(), &serde_json::from_value(boundary).unwrap())
             .await
             .unwrap()
+            .object
     }
 
     /// Waits until a lock's status satisfies `predicate`. Reports the observed state on failure.
