@@ -530,14 +530,15 @@ async fn reacquiring_process_waits_until_it_restarts() {
     for expected in ["under epoch 2", "Container \"c\"", "kubectl delete pod"] {
         assert!(reported.contains(expected), "{expected}: {reported}");
     }
+    // The guard admits a write that changes nothing, so each one differs.
+    let write = async || a.merge(&web, data(&Timestamp::now().to_string())).await.status;
+    eventually("the former owner to be refused", async || write().await == 403).await;
+    let status = objects.lab.locks().get("a").await.unwrap().status.unwrap();
     assert_eq!(
         status.recent_owners.iter().map(|owner| owner.epoch.get()).collect::<Vec<_>>(),
         [2, 4],
         "the process of epoch 1 has exited, and epoch 4 only closed the fence on that of epoch 3"
     );
-    // The guard admits a write that changes nothing, so each one differs.
-    let write = async || a.merge(&web, data(&Timestamp::now().to_string())).await.status;
-    eventually("the former owner to be refused", async || write().await == 403).await;
     let refused = b.merge(&web, data("late")).await;
     assert!(refused.status == 403 && refused.message.contains("epoch 4 "), "{refused:?}");
     objects.mark_started("worker-b", Timestamp::now() + SignedDuration::from_secs(2));
