@@ -104,10 +104,12 @@ async fn no_row_lands_after_the_activation_that_shuts_it_out() {
 #[tokio::test]
 async fn when_the_guard_takes_its_lock_too_late_rows_land_late() {
     let lock = "lock table only @schema@.@fence@ in row share mode;";
-    let compared = "coalesce(pg_sequence_last_value(@let_in_oid@), 1) > 0 then";
     let (db, boundary) = set_up().await;
-    let boundary = boundary
-        .with_defect(lock, "")
-        .with_defect(compared, &format!("{compared} perform pg_sleep(0.001); {lock}"));
+    // Recording a claim assigns a transaction ID. The activation would then wait for the writer that waits for it.
+    let boundary = boundary.with_defect("perform setval(@last_claim_oid@,", "perform (0,");
+    let boundary = boundary.with_defect(lock, "").with_defect(
+        "end if;\n    return null;",
+        &format!("end if; perform pg_sleep(0.001); {lock} return null;"),
+    );
     assert!(late_rows(&db, &boundary).await > 0);
 }
