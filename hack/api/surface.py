@@ -83,6 +83,9 @@ class Surface:
                 self.add(path, "has a body" if inner["has_body"] else "required method")
                 if inner["header"]["is_const"]:
                     self.add(path, "const")
+            case "assoc_type" if inner["type"] is None:
+                # An implementation must supply it, like a method without a body.
+                self.add(path, f"{kind}{generics}: {self.signatures.bounds(inner['bounds'])}", "required method")
             case "constant" | "assoc_const" | "static" | "type_alias" | "assoc_type":
                 self.add(path, f"{kind}{generics} {self.signatures.type(inner['type'])}")
             case "struct_field":
