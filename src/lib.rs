@@ -25,18 +25,18 @@ mod apiserver;
 #[doc(hidden)]
 pub mod audit;
 #[cfg(feature = "operator")]
+mod backends;
+#[cfg(feature = "operator")]
 #[doc(hidden)]
 pub mod boundary;
-#[cfg(feature = "operator")]
-mod child_process;
 #[cfg(feature = "audit")]
 #[doc(hidden)]
 pub mod cli;
 #[cfg(feature = "client")]
 pub mod client;
-#[cfg(any(feature = "audit", feature = "client"))]
-mod digest;
 pub mod epoch;
+#[cfg(feature = "audit")]
+mod findings;
 #[cfg(all(any(test, fuzzing), feature = "operator"))]
 #[doc(hidden)]
 pub mod fuzz;
@@ -54,22 +54,17 @@ pub mod operator;
 pub mod page;
 #[cfg(feature = "postgres")]
 pub mod postgres;
-#[cfg(feature = "operator")]
-mod random;
 #[cfg(feature = "audit")]
 mod report;
 #[cfg(feature = "audit")]
 mod scan;
-#[cfg(test)]
 #[cfg(feature = "audit")]
-mod schemas;
-#[cfg(feature = "ledger")]
-mod sql;
-#[cfg(feature = "audit")]
-mod table;
-mod text;
+mod systems;
 #[cfg(feature = "operator")]
 mod ui;
+mod util;
 #[cfg(feature = "audit")]
 #[doc(hidden)]
 pub mod verdict;
+#[cfg(feature = "operator")]
+mod worker;

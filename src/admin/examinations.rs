@@ -22,7 +22,7 @@ use super::{
 use crate::{
     api::{Coverage, DRILL_ANNOTATION, Drill, FencedLock, WriteBoundary, conditions::reason},
     apiserver::error_message,
-    audit::drill::{ExaminationResult, ExaminedBoundary, skip_reason},
+    findings::drill::{ExaminationResult, ExaminedBoundary, skip_reason},
 };
 
 /// Has all testable boundaries of the lock examined concurrently. The results are sorted by name.

@@ -3,8 +3,8 @@
 use super::{error::Result, examinations::examine_settled, lock::LockHandle};
 use crate::{
     api::{BoundaryType, BoundaryVerdict, FencedLock, FencedLockSpec},
-    audit::drill::{ExaminedBoundary, boundary_result},
     epoch::Epoch,
+    findings::drill::{ExaminedBoundary, boundary_result},
 };
 
 /// Whether a boundary refuses former owners.
@@ -101,7 +101,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::audit::drill::ExaminationResult;
+    use crate::findings::drill::ExaminationResult;
 
     /// Evaluates one boundary for epoch 7. Null `probes` mean that the operator did not respond.
     fn report(spec: &Value, verdict: &str, fence: u64, probes: &Value) -> FencingReport {

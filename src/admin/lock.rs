@@ -20,7 +20,7 @@ use crate::{
     },
     apiserver,
     epoch::recorded::OwnerRecord,
-    text::printable,
+    util::text::printable,
 };
 
 /// The maximum number of attempts to patch a lock when writes conflict.

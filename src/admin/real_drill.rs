@@ -15,13 +15,15 @@ use rustix::process::Signal;
 use super::{candidate::Candidate, error::AdminError, examinations::examine, lock::LockHandle};
 use crate::{
     api::{FencedLock, ShortDuration},
-    audit::drill::{Conduct, ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
-    boundary::{worker::WorkerEnvironment, worker_command::WorkerCommand},
-    child_process::{self, ChildProcess, Signals, exit_code},
+    boundary::worker_command::WorkerCommand,
     client::{acquire::Timing, hold::Lock},
     epoch::{Epoch, Holder},
-    random::random_bytes,
-    text::quote_holder,
+    findings::drill::{Conduct, ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
+    util::{random::random_bytes, text::quote_holder},
+    worker::{
+        child_process::{self, ChildProcess, Signals, exit_code},
+        environment::WorkerEnvironment,
+    },
 };
 
 /// The grace period between SIGTERM and SIGKILL.

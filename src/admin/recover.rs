@@ -18,7 +18,6 @@ use super::{
 use crate::{
     api::{FencedLock, FencedLockStatus},
     apiserver,
-    audit::drill::{ExaminationResult, ExaminedBoundary},
     client::{acquire::Timing, hold::Lock},
     epoch::{
         Epoch, EpochFloor, Holder,
@@ -26,8 +25,9 @@ use crate::{
         recorded::{Grant, OwnerRecord},
         recover::{self, BoundaryFence, RecoveryFacts, RecoveryPlan},
     },
+    findings::drill::{ExaminationResult, ExaminedBoundary},
     operator::write::reservation,
-    random::unique_identity,
+    util::random::unique_identity,
 };
 
 /// The reason recorded for the revocation.

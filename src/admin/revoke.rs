@@ -18,7 +18,7 @@ use crate::{
         recorded::{Grant, GrantState},
         revoke::Revocation,
     },
-    text::quote_holder,
+    util::text::quote_holder,
 };
 
 /// The margin between the last epoch and the new floor of a lock outside Kubernetes. The owner may reacquire

@@ -7,7 +7,7 @@ use k8s_openapi::{
     jiff::Timestamp,
 };
 
-pub use crate::text::{printable, shorten, truncate_to_seconds};
+pub use crate::util::text::{printable, shorten, truncate_to_seconds};
 
 /// Condition types of a FencedLock.
 pub mod lock {
@@ -375,7 +375,7 @@ pub use self::truncate_to_seconds as truncate;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::{printable, shorten};
+    use crate::util::text::{printable, shorten};
 
     fn at(second: i64) -> Timestamp {
         Timestamp::new(second, 123_456_789).unwrap()

@@ -122,7 +122,8 @@ impl NameList {
     /// Keeps the names that fit into `max_bytes`, and at least the beginning of the first.
     pub(crate) fn truncated(&self, max_bytes: usize) -> Self {
         let mut bytes = 0;
-        let names = self.names.iter().take(Self::MAX_NAMES).map(|name| crate::text::shorten(name, max_bytes));
+        let names =
+            self.names.iter().take(Self::MAX_NAMES).map(|name| crate::util::text::shorten(name, max_bytes));
         let names = names.take_while(|name| {
             bytes += name.len();
             bytes <= max_bytes
@@ -134,6 +135,6 @@ impl NameList {
 impl std::fmt::Display for NameList {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let omitted = (self.count as usize).saturating_sub(self.names.len());
-        write!(f, "{}{}", self.names.join(", "), crate::text::and_more(omitted))
+        write!(f, "{}{}", self.names.join(", "), crate::util::text::and_more(omitted))
     }
 }

@@ -12,12 +12,11 @@ use std::{
 use k8s_openapi::jiff::{Timestamp, civil::Date};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    assess::{FindingExemption, LocatedFinding, ObjectId},
-    rules::{Finding, Severity, catalogue},
-    suppress::end_of_day,
+use super::assess::{FindingExemption, LocatedFinding, ObjectId};
+use crate::{
+    api::LockClass,
+    findings::{Finding, Severity, catalogue, suppress::end_of_day},
 };
-use crate::api::LockClass;
 
 /// The version of the baseline file format.
 pub const VERSION: u32 = 1;

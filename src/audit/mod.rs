@@ -8,13 +8,13 @@
 
 pub mod assess;
 pub mod baseline;
-pub mod drill;
 pub mod inventory;
 pub mod next_step;
-pub mod object;
 pub mod rules;
 pub(crate) mod source;
-pub mod suppress;
-pub(crate) mod systems;
 
-pub use crate::verdict::{boundary, conditions, lock as verdict, owner, schema};
+// Names from earlier releases.
+pub use crate::{
+    findings::{drill, object, suppress},
+    verdict::{boundary, conditions, lock as verdict, owner, schema},
+};

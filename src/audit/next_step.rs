@@ -3,12 +3,12 @@
 //! The finding's message describes the fix, and the command shows details or applies it. No suggested command
 //! changes anything without confirmation.
 
-use super::{
-    inventory::is_undeclared,
-    object::LocatedFinding,
-    rules::{Rule, catalogue as rule},
+use super::inventory::is_undeclared;
+use crate::{
+    api::conditions::reason,
+    findings::{Rule, catalogue as rule, object::LocatedFinding},
+    util::text::printable,
 };
-use crate::{api::conditions::reason, text::printable};
 
 /// Returns the suggested command for a finding. `reason` is the verdict's reason if the finding concerns a
 /// lock.
@@ -82,7 +82,7 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::object::{ObjectId, SourceLocation};
+    use crate::findings::object::{ObjectId, SourceLocation};
 
     fn located_finding(rule: &'static Rule, kind: &str, file: &str) -> LocatedFinding {
         let object = ObjectId { kind: kind.into(), namespace: "shop".into(), name: "ledger".into() };

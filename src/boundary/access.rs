@@ -79,7 +79,7 @@ impl Connector {
     }
 
     /// Whether the boundary currently has this UID and generation on the API server.
-    pub(super) async fn is_current_generation(
+    pub(crate) async fn is_current_generation(
         &self,
         boundary: &str,
         uid: &str,
@@ -97,7 +97,7 @@ impl Connector {
     }
 
     /// Whether the lock currently has `epochs: Database` on the API server. `None` without a cluster or a lock.
-    pub(super) async fn has_database_epochs(&self, lock: &str) -> Result<Option<bool>, BackendError> {
+    pub(crate) async fn has_database_epochs(&self, lock: &str) -> Result<Option<bool>, BackendError> {
         let ConnectionSource::Secret { client, namespace, .. } = &self.source else { return Ok(None) };
         let api = Api::<FencedLock>::namespaced(client.clone(), namespace);
         let response = tokio::time::timeout(READ_TIMEOUT, api.get_opt(lock)).await;
@@ -108,7 +108,7 @@ impl Connector {
     }
 
     /// Reads the current settings. Errors name the field, the Secret and the key, but never a value.
-    pub(super) async fn resolve(
+    pub(crate) async fn resolve(
         &self,
         channel_binding: ChannelBinding,
     ) -> Result<ResolvedConnection, BackendError> {

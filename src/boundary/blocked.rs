@@ -3,23 +3,26 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex, PoisonError},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use super::{error::BackendError, fence::Activation};
 use crate::epoch::Epoch;
 
+/// How long an activation waits for a former owner's open transaction by default.
+pub const DEFAULT_PATIENCE: Duration = Duration::from_secs(10);
+
 /// The start times of blocked activations, by fence and epoch.
 pub type BlockedActivations = Arc<Mutex<HashMap<(String, Epoch), Instant>>>;
 
 /// Whether the last attempt to move `fence` to `epoch` was blocked.
-pub(super) fn is_blocked(blocked: &BlockedActivations, fence: String, epoch: Epoch) -> bool {
+pub(crate) fn is_blocked(blocked: &BlockedActivations, fence: String, epoch: Epoch) -> bool {
     blocked.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&(fence, epoch))
 }
 
 /// Runs one attempt to move `fence` to `epoch`, passing it the start time of the first attempt. Any result
 /// other than `Blocked` resets that time.
-pub(super) async fn track<F: Future<Output = Result<Activation, BackendError>>>(
+pub(crate) async fn track<F: Future<Output = Result<Activation, BackendError>>>(
     blocked: &BlockedActivations,
     fence: String,
     epoch: Epoch,

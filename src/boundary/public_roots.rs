@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use rustls::{RootCertStore, pki_types::CertificateDer};
 
 /// The roots in PEM: the system's, which `SSL_CERT_FILE` and `SSL_CERT_DIR` override. They are read once.
-pub(super) fn pem() -> &'static [u8] {
+pub(crate) fn pem() -> &'static [u8] {
     static ROOTS: LazyLock<String> = LazyLock::new(|| {
         let system = rustls_native_certs::load_native_certs();
         let is_overridden =

@@ -11,7 +11,7 @@ const DEFAULT_MAX_AGE: Duration = Duration::from_secs(2);
 ///
 /// A slow server must not get more reads than a fast one, or it would become slower still. So the callers that give
 /// up on a read share the next one too.
-pub(super) struct RecentReads<K, T> {
+pub(crate) struct RecentReads<K, T> {
     reads: Mutex<HashMap<K, Arc<Read<T>>>>,
     /// The age from which a read is no longer shared.
     max_age: Duration,
@@ -24,7 +24,7 @@ struct Read<T> {
 }
 
 impl<K, T> RecentReads<K, T> {
-    pub(super) fn new(max_age: Duration) -> Self {
+    pub(crate) fn new(max_age: Duration) -> Self {
         Self { reads: Mutex::default(), max_age }
     }
 }
@@ -38,13 +38,13 @@ impl<K, T> Default for RecentReads<K, T> {
 impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
     /// Returns the result of a read that began at or after `since`, and at most the maximum age before this call.
     /// Runs `read` if there is none.
-    pub(super) async fn get(&self, key: K, since: Instant, read: impl Future<Output = T>) -> T {
+    pub(crate) async fn get(&self, key: K, since: Instant, read: impl Future<Output = T>) -> T {
         let Ok(result) = self.get_ok(key, since, async { Ok::<_, Infallible>(read.await) }).await;
         result
     }
 
     /// Like [`Self::get`], but shares no failure: after one, the next caller runs its read.
-    pub(super) async fn get_ok<E>(
+    pub(crate) async fn get_ok<E>(
         &self,
         key: K,
         since: Instant,

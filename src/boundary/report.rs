@@ -136,10 +136,8 @@ mod tests {
     use super::*;
     use crate::{
         api::LimitName,
-        boundary::{
-            memory::canary::MemoryCanary,
-            proof::{Bypass, NamedLimit, ProbeFailure, ProbeResults},
-        },
+        backends::memory::canary::MemoryCanary,
+        boundary::proof::{Bypass, NamedLimit, ProbeFailure, ProbeResults},
     };
 
     /// The result under each policy: `kept`, or an error after which the last proof is `valid` or `void`.

@@ -11,7 +11,7 @@ use super::{error::BackendError, public_roots};
 use crate::api::{ConnectionSpec, ConnectionTls, TlsMode};
 
 /// The spec field of a [`ConnectionSpec`].
-pub(super) const SPEC_FIELD: &str = "spec.connection";
+pub(crate) const SPEC_FIELD: &str = "spec.connection";
 /// The label in error messages for a URL that was given directly.
 const DIRECT_URL_LABEL: &str = "the connection URL";
 const CA_KEY: &str = "ca.crt";
@@ -19,31 +19,31 @@ const CERTIFICATE_KEY: &str = "tls.crt";
 const PRIVATE_KEY_KEY: &str = "tls.key";
 
 /// The settings of a connection. Has no `Debug`, because it holds a password.
-pub(super) struct ResolvedConnection {
-    pub(super) address: ServerAddress,
+pub(crate) struct ResolvedConnection {
+    pub(crate) address: ServerAddress,
     /// Replaces the URL's database.
-    pub(super) database: Option<String>,
+    pub(crate) database: Option<String>,
     /// Replaces the URL's user.
-    pub(super) user: Option<String>,
+    pub(crate) user: Option<String>,
     /// Replaces the URL's password.
-    pub(super) password: Option<String>,
+    pub(crate) password: Option<String>,
     /// Replaces the URL's TLS settings. `None` without `spec.connection`.
-    pub(super) tls_mode: Option<TlsMode>,
-    pub(super) authorities: CaCertificates,
+    pub(crate) tls_mode: Option<TlsMode>,
+    pub(crate) authorities: CaCertificates,
     /// Whether the login must use channel binding, because the CA alone is not trusted.
-    pub(super) needs_channel_binding: bool,
-    pub(super) certificate: Option<ClientCertificate>,
+    pub(crate) needs_channel_binding: bool,
+    pub(crate) certificate: Option<ClientCertificate>,
     /// The origin of the address, for error messages: the field, the Secret and the key.
-    pub(super) source: String,
+    pub(crate) source: String,
     /// The name of the spec field.
-    pub(super) field: &'static str,
+    pub(crate) field: &'static str,
     /// Whether the URL's paths name local files. A Secret must not make the operator read its own files.
     may_read_files: bool,
 }
 
 /// The location of a server.
 #[derive(PartialEq, Eq)]
-pub(super) enum ServerAddress {
+pub(crate) enum ServerAddress {
     /// A URL, which the backend parses.
     Url(String),
     /// A DNS name or IP address, with a port unless it is the standard one.
@@ -53,51 +53,51 @@ pub(super) enum ServerAddress {
 /// Whether a backend can bind its login to the server's certificate, so that only a server that knows the
 /// password can complete it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ChannelBinding {
+pub(crate) enum ChannelBinding {
     Supported,
     Unsupported,
 }
 
 /// CA certificates, with their source for error messages.
-pub(super) struct CaCertificates {
-    pub(super) source: String,
-    pub(super) pem: Option<Vec<u8>>,
+pub(crate) struct CaCertificates {
+    pub(crate) source: String,
+    pub(crate) pem: Option<Vec<u8>>,
 }
 
 /// A TLS client certificate and its private key, both in PEM, with their source for error messages.
-pub(super) struct ClientCertificate {
-    pub(super) source: String,
-    pub(super) chain: Vec<u8>,
-    pub(super) key: Vec<u8>,
+pub(crate) struct ClientCertificate {
+    pub(crate) source: String,
+    pub(crate) chain: Vec<u8>,
+    pub(crate) key: Vec<u8>,
 }
 
 /// The parameters `sslrootcert`, `sslcert` and `sslkey` of a URL.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct TlsPaths {
-    pub(super) authorities: Option<String>,
-    pub(super) certificate: Option<String>,
-    pub(super) key: Option<String>,
+pub(crate) struct TlsPaths {
+    pub(crate) authorities: Option<String>,
+    pub(crate) certificate: Option<String>,
+    pub(crate) key: Option<String>,
 }
 
 /// The name and contents of a Secret.
-pub(super) struct SecretData {
-    pub(super) name: String,
-    pub(super) data: BTreeMap<String, ByteString>,
+pub(crate) struct SecretData {
+    pub(crate) name: String,
+    pub(crate) data: BTreeMap<String, ByteString>,
 }
 
 /// The Secrets that a [`ConnectionSpec`] references.
-pub(super) struct ReferencedSecrets {
+pub(crate) struct ReferencedSecrets {
     /// `secretName`.
-    pub(super) own: SecretData,
+    pub(crate) own: SecretData,
     /// `tls.caSecretKeyRef`, if it is another Secret.
-    pub(super) authorities: Option<SecretData>,
+    pub(crate) authorities: Option<SecretData>,
     /// `tls.clientSecretName`, if it is another Secret.
-    pub(super) client: Option<SecretData>,
+    pub(crate) client: Option<SecretData>,
 }
 
 impl ResolvedConnection {
     /// The settings of a URL that the user passed directly.
-    pub(super) fn from_given(url: &str, pem: Option<Vec<u8>>) -> Self {
+    pub(crate) fn from_given(url: &str, pem: Option<Vec<u8>>) -> Self {
         let authorities = CaCertificates { source: "the sslrootcert file".to_owned(), pem };
         let address = ServerAddress::Url(url.trim().to_owned());
         let resolved = Self::new(address, authorities, DIRECT_URL_LABEL.to_owned(), DIRECT_URL_LABEL);
@@ -105,7 +105,7 @@ impl ResolvedConnection {
     }
 
     /// The settings of a Secret that holds a URL, and optionally certificates.
-    pub(super) fn from_url_key(
+    pub(crate) fn from_url_key(
         secret: &SecretData,
         key: &str,
         field: &'static str,
@@ -118,7 +118,7 @@ impl ResolvedConnection {
     }
 
     /// The settings of `spec.connection` of a boundary in this namespace.
-    pub(super) fn from_spec(
+    pub(crate) fn from_spec(
         spec: &ConnectionSpec,
         namespace: &str,
         secrets: &ReferencedSecrets,
@@ -168,7 +168,7 @@ impl ResolvedConnection {
 
     /// Loads the certificates that the URL names, unless the spec or the Secret supplies them. Returns whether
     /// the CAs are now the public roots.
-    pub(super) fn load_url_certificates(&mut self, paths: &TlsPaths) -> Result<bool, BackendError> {
+    pub(crate) fn load_url_certificates(&mut self, paths: &TlsPaths) -> Result<bool, BackendError> {
         if self.tls_mode.is_some() {
             return Ok(false);
         }

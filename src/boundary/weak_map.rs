@@ -8,7 +8,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-pub(super) struct WeakMap<K, V>(Mutex<HashMap<K, Weak<V>>>);
+pub(crate) struct WeakMap<K, V>(Mutex<HashMap<K, Weak<V>>>);
 
 impl<K, V> Default for WeakMap<K, V> {
     fn default() -> Self {
@@ -17,7 +17,7 @@ impl<K, V> Default for WeakMap<K, V> {
 }
 
 impl<K: Eq + Hash, V> WeakMap<K, V> {
-    pub(super) fn get_or_insert_with(&self, key: K, create: impl FnOnce() -> Arc<V>) -> Arc<V> {
+    pub(crate) fn get_or_insert_with(&self, key: K, create: impl FnOnce() -> Arc<V>) -> Arc<V> {
         let mut all = self.0.lock();
         all.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
             let value = create();
@@ -27,7 +27,7 @@ impl<K: Eq + Hash, V> WeakMap<K, V> {
         })
     }
 
-    pub(super) fn get_or_default(&self, key: K) -> Arc<V>
+    pub(crate) fn get_or_default(&self, key: K) -> Arc<V>
     where
         V: Default,
     {

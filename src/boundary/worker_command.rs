@@ -26,7 +26,7 @@ pub(crate) struct WorkerCommand {
 }
 
 impl WorkerCommand {
-    pub(super) fn set(&mut self, name: impl Into<OsString>, value: impl Into<OsString>) {
+    pub(crate) fn set(&mut self, name: impl Into<OsString>, value: impl Into<OsString>) {
         self.variables.push((name.into(), value.into()));
     }
 }

@@ -7,35 +7,35 @@ use super::proof::Bypass;
 
 /// A privilege that a role holds directly or through membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct RolePrivilege {
+pub(crate) struct RolePrivilege {
     /// The role that can use the privilege.
-    pub(super) actor: String,
+    pub(crate) actor: String,
     /// The role that holds the privilege: the actor, or a role that the actor is a member of.
-    pub(super) via: String,
+    pub(crate) via: String,
     /// The privilege, described as a sentence without a subject.
-    pub(super) description: String,
+    pub(crate) description: String,
     /// Whether the actor is one of the writers.
-    pub(super) is_writer: bool,
+    pub(crate) is_writer: bool,
 }
 
 /// An indirect write path: code that runs as another role, or a write that the guard does not check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct IndirectWrite {
+pub(crate) struct IndirectWrite {
     /// The description, with the fix.
-    pub(super) text: String,
+    pub(crate) text: String,
     /// The role that it runs as, if that makes it a bypass.
-    pub(super) runs_as: Option<String>,
+    pub(crate) runs_as: Option<String>,
     /// Whether one of the writers can use it.
-    pub(super) by_writer: bool,
+    pub(crate) by_writer: bool,
 }
 
 /// The privileges and indirect write paths found in the catalogue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct WriteAccess {
-    pub(super) privileges: Vec<RolePrivilege>,
-    pub(super) indirect_writes: Vec<IndirectWrite>,
+pub(crate) struct WriteAccess {
+    pub(crate) privileges: Vec<RolePrivilege>,
+    pub(crate) indirect_writes: Vec<IndirectWrite>,
     /// Roles that are not reported unless they are writers: the bootstrap superuser and the operator's role.
-    pub(super) trusted_roles: BTreeSet<String>,
+    pub(crate) trusted_roles: BTreeSet<String>,
 }
 
 /// The maximum number of privileges listed per role. Longer lists stem from one privilege or from owning many
@@ -44,7 +44,7 @@ const MAX_LISTED: usize = 4;
 
 /// Returns the bypasses and the roles that can use them. Exempt roles are not reported; a writer is never
 /// exempt. `disable_or_exempt` returns the store's instructions for a role that is not a writer.
-pub(super) fn bypasses(
+pub(crate) fn bypasses(
     access: &WriteAccess,
     exempt: &BTreeSet<&str>,
     disable_or_exempt: impl Fn(&str) -> String,
@@ -73,7 +73,7 @@ pub(super) fn bypasses(
         .into_iter()
         .map(|((actor, by_writer), description)| {
             let subject = if by_writer { "writer role" } else { "role" };
-            let more = crate::text::and_more(description.len().saturating_sub(MAX_LISTED));
+            let more = crate::util::text::and_more(description.len().saturating_sub(MAX_LISTED));
             let named = description.into_iter().take(MAX_LISTED).collect::<Vec<_>>().join(", ");
             Bypass {
                 by_writer,

@@ -25,7 +25,7 @@ pub(super) enum Failure {
     Admin(#[from] crate::admin::AdminError),
     /// `fencedlock init` cannot write its files.
     #[cfg(feature = "operator")]
-    #[error("{}", crate::text::printable(&.0.to_string()))]
+    #[error("{}", crate::util::text::printable(&.0.to_string()))]
     Init(#[from] crate::init::InitError),
     /// Any other error, as a message with a suggested next step.
     #[error("{0}")]

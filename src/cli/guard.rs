@@ -7,14 +7,13 @@
 use std::io::{self, Write};
 
 use super::{
-    failure::Failure, support::boundary_selector::BoundarySelector, support::database::DatabaseArgs,
+    failure::Failure,
+    support::{boundary_selector::BoundarySelector, database::DatabaseArgs},
 };
 use crate::{
     api::WriteBoundarySpec,
-    boundary::{
-        manual_guard::{RemovalRequest, SetupRequest},
-        manual_guards,
-    },
+    backends::manual_guards,
+    boundary::manual_guard::{RemovalRequest, SetupRequest},
 };
 
 #[derive(Debug, clap::Args)]

@@ -19,14 +19,13 @@ use super::{
 use crate::{
     api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec},
     apiserver,
+    backends::ledger::read::{Operation, OperationFilter, Reader},
     boundary::BackendError,
-    ledger::{
-        LedgerLocation, Roles,
-        client::Effect,
-        read::{Operation, OperationFilter, Reader},
+    ledger::{LedgerLocation, Roles, client::Effect},
+    util::{
+        table,
+        text::{printable, shorten},
     },
-    table,
-    text::{printable, shorten},
 };
 
 #[derive(Debug, clap::Args)]

@@ -13,13 +13,13 @@ use tokio_util::sync::CancellationToken;
 use super::failure::{EXIT_PROBLEM_FOUND, Failure};
 use crate::{
     apiserver::{connect::Cluster, transport::Timeouts},
-    boundary::{BuiltInBackends, kubernetes::ApiServers},
+    backends::{BuiltInBackends, kubernetes::ApiServers},
     client::acquire::Timing,
     operator::{
         self, Election, Scope, Settings,
         uninstall::{OwnDeployment, run_until_uninstalled},
     },
-    random::unique_identity,
+    util::random::unique_identity,
 };
 
 #[derive(Debug, clap::Args)]
@@ -122,7 +122,7 @@ fn election(namespace: String, name: String) -> Result<Election, Failure> {
 
 /// Cryptographically secure random bytes.
 pub(super) fn random<const N: usize>() -> Result<[u8; N], Failure> {
-    crate::random::random_bytes().map_err(|message| Failure::Other(message.into()))
+    crate::util::random::random_bytes().map_err(|message| Failure::Other(message.into()))
 }
 
 /// Binds a listener. The IPv6 wildcard address falls back to the IPv4 wildcard on hosts without IPv6.

@@ -16,8 +16,10 @@ use crate::{
     },
     api::{FencedLock, ShortDuration},
     epoch::recover::{MARGIN, MAX_FLOOR},
-    table,
-    text::{printable, quote_holder},
+    util::{
+        table,
+        text::{printable, quote_holder},
+    },
 };
 
 #[derive(Debug, clap::Args)]

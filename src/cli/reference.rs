@@ -6,8 +6,7 @@ use clap::{Command, CommandFactory};
 use serde_json::Value;
 
 use super::command_line::Cli;
-use crate::api::crd;
-use crate::schemas::assert_published;
+use crate::{api::crd, util::schemas::assert_published};
 
 #[test]
 fn cli_reference_is_current() {

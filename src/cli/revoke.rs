@@ -16,7 +16,7 @@ use crate::{
         revoke::{self, RevocationOutcome},
     },
     api::{FencedLock, ShortDuration},
-    text::{printable, quote_holder},
+    util::text::{printable, quote_holder},
 };
 
 #[derive(Debug, clap::Args)]

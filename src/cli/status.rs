@@ -24,8 +24,11 @@ use crate::{
     apiserver,
     client::dated_lease::DatedLease,
     epoch::{recorded::GrantState, term::LeaseView},
-    scan, table,
-    text::{age, plural, printable, shorten},
+    scan,
+    util::{
+        table,
+        text::{age, plural, printable, shorten},
+    },
     verdict::{
         installation::{Note, guard::AdmissionGuard, heartbeat::status_written_at},
         readiness::{self, Readiness, ReadinessInput},

@@ -8,7 +8,7 @@ use crate::{
         recorded::{GrantState, OwnerRecord},
         term::LeaseView,
     },
-    text::{printable, shorten},
+    util::text::{printable, shorten},
 };
 
 /// The state of a Lease holder's grant, according to the lock's status.

@@ -4,8 +4,8 @@
 use std::fmt;
 
 use crate::{
-    digest::{hex, sha256},
     epoch::{Epoch, claim::redis_user},
+    util::digest::{hex, sha256},
 };
 
 /// The URL schemes of Redis and Valkey.

@@ -48,7 +48,7 @@ impl RecentOwner {
     fn from_grant(grant: &Grant, now: &Time) -> Option<Self> {
         let process = grant.holder.process().map(str::to_owned);
         // In whole seconds, like the kubelet's times: a start in the same second counts as one before.
-        let acquired = grant.term.acquire_time.map(|at| Time(crate::text::truncate_to_seconds(at)));
+        let acquired = grant.term.acquire_time.map(|at| Time(crate::util::text::truncate_to_seconds(at)));
         Some(Self {
             pod_uid: grant.term.pod_uid.clone()?,
             epoch: grant.epoch,
@@ -113,7 +113,7 @@ pub(crate) fn term_end(
         let is_own = last.term.acquire_time.is_some_and(|earlier| earlier < acquired);
         acquired.min(now.0).checked_add(CLOCK_MARGIN).ok().filter(|_| is_own)
     };
-    Time(crate::text::truncate_to_seconds(last_renewal.or_else(takeover).unwrap_or(now.0)))
+    Time(crate::util::text::truncate_to_seconds(last_renewal.or_else(takeover).unwrap_or(now.0)))
 }
 
 /// Returns the recent owners after the grant `last` has ended at the time `now`. `existing_pods` holds the

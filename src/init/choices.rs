@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use super::error::Flag;
 use crate::{
     api::{BoundaryType, LockClass},
-    text::{is_dns_label, is_dns_subdomain},
+    util::text::{is_dns_label, is_dns_subdomain},
 };
 
 /// Each kind of workload, with its API version and kubectl's short name.

@@ -10,8 +10,7 @@ use super::{
     output::Output,
 };
 use crate::{
-    audit::{inventory::scaffold_boundary::Controller, systems::unknown_effects},
-    text::yaml_quoted,
+    audit::inventory::scaffold_boundary::Controller, systems::unknown_effects, util::text::yaml_quoted,
 };
 
 const VALUES: &str = "helm-values.yaml";

@@ -12,10 +12,13 @@ use super::{
 use crate::{
     api::{ShortDuration, WriteBoundary},
     audit::inventory::scaffold_boundary::boundary_head,
-    boundary::{catalogue::Catalogue, manual_guard::SetupRequest, manual_guards},
+    backends::manual_guards,
+    boundary::{catalogue::Catalogue, manual_guard::SetupRequest},
     manifests::parse_value,
-    sql,
-    text::{is_dns_subdomain, plural, yaml_quoted},
+    util::{
+        sql,
+        text::{is_dns_subdomain, plural, yaml_quoted},
+    },
 };
 
 /// The lines of database.sh that are filled in.

@@ -9,10 +9,10 @@ use crate::{
     audit::{
         assess::read::{self, AuditItem},
         inventory::{Inventory, WorkloadSummary, pod_spec_pointer},
-        object::{ObjectId, SourceLocation},
     },
     epoch::Holder,
-    text::{is_dns_label, is_dns_subdomain},
+    findings::object::{ObjectId, SourceLocation},
+    util::text::{is_dns_label, is_dns_subdomain},
 };
 
 /// The objects from files or a cluster.

@@ -16,7 +16,7 @@ use crate::{
         },
     },
     manifests::parse_value,
-    text::{is_dns_label, is_dns_subdomain},
+    util::text::{is_dns_label, is_dns_subdomain},
     verdict::schema,
 };
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::error::InitError;
-use crate::text::printable;
+use crate::util::text::printable;
 
 const README: &str = "README.md";
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use thiserror::Error;
 
-use crate::{epoch::claim, sql};
+use crate::{epoch::claim, util::sql};
 
 /// The maximum length of a ledger's table name in bytes. Related objects add suffixes to it, and PostgreSQL
 /// truncates names at 63 bytes.

@@ -2,18 +2,11 @@
 //! owner, and their outcomes. It is guarded like any other table of the lock.
 //!
 //! Start with `ledger.sql`, which contains all the rules; [`LedgerLocation::script`] renders it. Rust workers
-//! use [`client`], and others call the SQL functions. `read` queries the ledger for the operator and the CLI,
-//! and `condition` evaluates the result. This module must not affect verdicts, because a ledger cannot make
-//! the receiver refuse a request.
+//! use [`client`], and others call the SQL functions. A ledger must not affect verdicts, because it cannot
+//! make the receiver refuse a request.
 
 pub mod client;
-#[cfg(feature = "operator")]
-#[doc(hidden)]
-pub mod condition;
 mod location;
-#[cfg(feature = "operator")]
-#[doc(hidden)]
-pub mod read;
 
 pub use location::{LedgerLocation, LocationError, MAX_TABLE, Roles};
 
@@ -22,4 +15,4 @@ pub use location::{LedgerLocation, LocationError, MAX_TABLE, Roles};
 pub use self::{LedgerLocation as Place, LocationError as PlaceError};
 #[cfg(feature = "operator")]
 #[doc(hidden)]
-pub use condition as judge;
+pub use crate::backends::ledger::{condition, condition as judge, read};

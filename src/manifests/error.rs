@@ -5,7 +5,7 @@ use std::io;
 /// A failure to read the input. [`parse`](super::parse()) reports an invalid document as a value instead.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ManifestError {
-    #[error("{}: {source}", crate::text::printable(path))]
+    #[error("{}: {source}", crate::util::text::printable(path))]
     Io { path: String, source: io::Error },
     #[error("exclude: {0}")]
     ExcludePattern(#[from] globset::Error),

@@ -116,7 +116,7 @@ mod tests {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut fast = 0;
         let mut all = 0;
-        for folder in ["src/audit/systems/catalog", "examples", "benches/audit", "tests/cli/manifests"] {
+        for folder in ["src/systems/catalog", "examples", "benches/audit", "tests/cli/manifests"] {
             for file in manifests_in(&root.join(folder)) {
                 let Ok(text) = std::fs::read_to_string(&file) else { continue };
                 for document in text.split("\n---\n") {

@@ -11,7 +11,7 @@ use serde_json::{Value, value::RawValue};
 use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, Options, Spanned, budget::BudgetBreach};
 
 use super::{fast_yaml, limits};
-use crate::text::shorten;
+use crate::util::text::shorten;
 
 /// One result of parsing a document.
 #[derive(Debug)]

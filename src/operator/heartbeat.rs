@@ -19,7 +19,7 @@ use tokio::{
 
 use super::settings::{Scope, Settings, replica_name};
 use crate::{
-    api::subject::parse_service_account, apiserver, boundary::kubernetes::OperatorIdentity,
+    api::subject::parse_service_account, apiserver, backends::kubernetes::OperatorIdentity,
     verdict::installation::heartbeat,
 };
 

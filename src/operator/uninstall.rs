@@ -25,7 +25,7 @@ use super::{run::Stopped, settings::Scope};
 use crate::{
     api::{BoundaryVerdict, Extended, FencedLock, WriteBoundary, conditions::reason},
     apiserver,
-    text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
+    util::text::{is_dns_label, is_dns_subdomain, truncate_to_seconds},
     verdict::recorded::Withdrawal,
 };
 

@@ -41,7 +41,7 @@ use super::{
 use crate::{
     api::{FencedLock, HasAdditions, WriteBoundary},
     apiserver,
-    audit::inventory::leases::NODE_LEASES,
+    findings::leases::NODE_LEASES,
 };
 
 fn api<K>(shard: &Shard) -> Api<K>

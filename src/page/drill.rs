@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     api::{DrillProbe, ProbeOutcome},
-    audit::drill::{Conduct, FullReport, Rehearsed, Report},
-    text::format_micros,
+    findings::drill::{Conduct, FullReport, Rehearsed, Report},
+    util::text::format_micros,
 };
 
 /// Writes the report as one file.

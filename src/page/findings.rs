@@ -11,9 +11,9 @@ use crate::{
         assess::{LocatedFinding, ObjectId, coverage::Coverages},
         inventory::is_undeclared,
         next_step,
-        rules::Severity,
     },
-    text::age,
+    findings::Severity,
+    util::text::age,
 };
 
 /// Occurrence counts by rule, object and subject. They give each finding an element ID that is stable when

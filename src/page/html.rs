@@ -5,7 +5,7 @@ use std::fmt::Display;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
-use crate::text::printable;
+use crate::util::text::printable;
 
 /// Formats a value for element content or an attribute. `maud` escapes markup, but not the characters that
 /// reorder or hide text; this shows them as escape sequences.

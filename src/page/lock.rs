@@ -21,7 +21,7 @@ use crate::{
         },
         next_step,
     },
-    text::age,
+    util::text::age,
 };
 
 /// Returns the display label of a lock class.

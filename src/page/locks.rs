@@ -23,7 +23,7 @@ use crate::{
         coverage::Coverages,
         input::{Assessment, EvaluatedLock},
     },
-    text::plural,
+    util::text::plural,
 };
 
 /// The maximum number of locks, and of findings per category, on one served page.

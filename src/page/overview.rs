@@ -2,11 +2,9 @@
 
 use crate::{
     api::{LockClass, Verdict, conditions::Truth},
-    audit::{
-        assess::input::{Assessment, EvaluatedLock},
-        rules::Severity,
-    },
-    text::plural,
+    audit::assess::input::{Assessment, EvaluatedLock},
+    findings::Severity,
+    util::text::plural,
 };
 
 /// The section of the page in which a lock appears.

@@ -8,7 +8,7 @@ use super::{
     html::{isolated, utc},
     timeline::{Lane, Position, RefusedWrites, Span, Timeline},
 };
-use crate::text::age;
+use crate::util::text::age;
 
 /// Renders the timeline, preceded by a summary of the last takeover.
 pub(super) fn render(timeline: &Timeline<'_>, now: Timestamp) -> Markup {

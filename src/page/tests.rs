@@ -8,13 +8,13 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::audit::{
-    assess::{
+use crate::{
+    audit::assess::{
         SourceLocation,
         input::{Assessment, AuditInput, AuditOptions},
         read,
     },
-    drill,
+    findings::drill,
 };
 
 /// Hostile user input with markup, quotes and a bidirectional override.

@@ -1,9 +1,11 @@
 //! Counts findings for the audit summary.
 
-use crate::audit::{
-    assess::verdicts::Assessment,
-    object::{FindingExemption, LocatedFinding},
-    rules::Severity,
+use crate::{
+    audit::assess::verdicts::Assessment,
+    findings::{
+        Severity,
+        object::{FindingExemption, LocatedFinding},
+    },
 };
 
 /// The findings that are neither suppressed nor in the baseline.

@@ -73,14 +73,15 @@ mod tests {
 
     use super::*;
     use crate::{
-        audit::{baseline::Baseline, rules::Severity, source::Patterns},
+        audit::{baseline::Baseline, source::Patterns},
+        findings::Severity,
         manifests::Exclude,
         report::counts::{FindingCounts, unexcused},
         scan::{
             files::{self, ReadOptions},
             render::RenderOptions,
         },
-        schemas::{published_schema, validation_errors},
+        util::schemas::{published_schema, validation_errors},
     };
 
     /// An assessment with locks, unreadable files, findings of every severity, and suppressed and baseline

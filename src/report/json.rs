@@ -20,9 +20,9 @@ use crate::{
             verdicts::{Assessment, EvaluatedLock},
         },
         inventory::{DetectedLock, LockMechanism, is_release},
-        rules::Severity,
         source::LockSite,
     },
+    findings::Severity,
 };
 
 /// The version of the report format.

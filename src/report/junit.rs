@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::counts::unexcused;
-use crate::audit::{
-    assess::{LocatedFinding, verdicts::Assessment},
-    rules::Severity,
+use crate::{
+    audit::assess::{LocatedFinding, verdicts::Assessment},
+    findings::Severity,
 };
 
 pub(super) fn render(result: &Assessment) -> std::io::Result<String> {

@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 
-use crate::audit::{
-    assess::{FindingExemption, LocatedFinding, verdicts::Assessment},
-    rules::{Rule, Severity, catalogue},
+use crate::{
+    audit::assess::{FindingExemption, LocatedFinding, verdicts::Assessment},
+    findings::{Rule, Severity, catalogue},
 };
 
 const SCHEMA: &str = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";

@@ -10,12 +10,12 @@ use super::{
 };
 use crate::{
     api::Verdict,
-    audit::{
-        assess::{LocatedFinding, coverage::Coverages, survey::Survey, verdicts::Assessment},
-        rules::Severity,
+    audit::assess::{LocatedFinding, coverage::Coverages, survey::Survey, verdicts::Assessment},
+    findings::Severity,
+    util::{
+        table,
+        text::{plural, printable},
     },
-    table,
-    text::{plural, printable},
 };
 
 /// The options of the table format. The output stream strips colours if the user has disabled them.

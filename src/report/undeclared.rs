@@ -6,7 +6,7 @@ use crate::{
         inventory::{DetectedLock, LockMechanism, is_release},
         source::LockSite,
     },
-    text::shorten,
+    util::text::shorten,
 };
 
 pub(super) const HEADER: [&str; 4] = ["UNDECLARED LOCK", "TYPE", "USED BY", "AT"];

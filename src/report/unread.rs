@@ -3,15 +3,13 @@
 use std::fmt::Write;
 
 use crate::{
-    audit::{
-        assess::{
-            LocatedFinding,
-            survey::{ReadCounts, Survey, Unread, UnreadKind},
-            verdicts::Assessment,
-        },
-        rules::Severity,
+    audit::assess::{
+        LocatedFinding,
+        survey::{ReadCounts, Survey, Unread, UnreadKind},
+        verdicts::Assessment,
     },
-    text::{plural, printable},
+    findings::Severity,
+    util::text::{plural, printable},
 };
 
 /// Whether the summary stands for a finding, so that it does not bury the others.

@@ -8,12 +8,9 @@ use serde::Deserialize;
 use super::{error::ScanError, render::ChartSettings};
 use crate::{
     api::ShortDuration,
-    audit::{
-        assess::verdicts::Assessment,
-        rules::{Severity, catalogue},
-        source::Wrapper,
-    },
-    text::is_dns_label,
+    audit::{assess::verdicts::Assessment, source::Wrapper},
+    findings::{Severity, catalogue},
+    util::text::is_dns_label,
     verdict::acceptance::WARNING_PERIOD,
 };
 

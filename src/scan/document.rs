@@ -14,12 +14,11 @@ use crate::{
             survey::{Unread, UnreadKind},
         },
         inventory::Release,
-        rules::{Finding, Severity, catalogue as rule},
         source::SiteDeclaration,
     },
-    digest,
+    findings::{Finding, Severity, catalogue as rule},
     manifests::{self, Chunk, ChunkContent, ParseProblem, Parsed},
-    text::is_dns_label,
+    util::{digest, text::is_dns_label},
 };
 
 /// A directory that Flux or Argo CD deploys to a namespace.

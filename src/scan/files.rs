@@ -22,9 +22,9 @@ use crate::{
             read::AuditItem,
             survey::{Survey, UnreadKind},
         },
-        rules::Severity,
         source::{self, FileScan, Patterns, SiteDeclaration},
     },
+    findings::Severity,
     manifests::{self, Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
 };
 

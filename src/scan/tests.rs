@@ -6,8 +6,8 @@ use crate::{
     audit::{
         assess::{input::AuditInput, lookup::AuditOptions, verdicts::Assessment},
         baseline::{self, Baseline, BaselineLock},
-        rules::{Severity, catalogue},
     },
+    findings::{Severity, catalogue},
     manifests::{Chunk, ChunkContent, chunk::FileOrigin},
 };
 

@@ -6,10 +6,8 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::{
-    audit::{
-        inventory::Release,
-        rules::{Finding, Severity, catalogue as rule},
-    },
+    audit::inventory::Release,
+    findings::{Finding, Severity, catalogue as rule},
     manifests::KUSTOMIZATION_FILES,
 };
 

@@ -11,7 +11,7 @@ use http::{
 };
 use parking_lot::Mutex;
 
-use crate::{
+use crate::util::{
     digest::{hex, sha256},
     random::random_bytes,
 };

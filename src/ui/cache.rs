@@ -44,7 +44,7 @@ use crate::{
         read::AuditItem,
     },
     scan::{ClusterReader, ScanError},
-    text::truncate_to_seconds,
+    util::text::truncate_to_seconds,
     verdict::{acceptance::WARNING_PERIOD, installation::Installation},
 };
 

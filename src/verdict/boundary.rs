@@ -18,7 +18,7 @@ use crate::{
         WriteBoundarySpec, WriteBoundaryStatus, conditions::reason,
     },
     epoch::Epoch,
-    text::{and_more, shorten},
+    util::text::{and_more, shorten},
 };
 
 pub use super::{

@@ -18,7 +18,7 @@ use crate::{
         Fenced, FencedLockSpec, Limit, LimitName, LockClass, Verdict, WriteBoundaryStatus,
         conditions::{Finding, Truth, lock as on_lock, reason},
     },
-    text::{and_more, shorten},
+    util::text::{and_more, shorten},
 };
 
 /// Whether a lock is fenced, and why.

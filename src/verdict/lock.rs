@@ -11,7 +11,7 @@ use crate::{
         BoundaryType, BoundaryVerdict, Contract, LockClass, TokenKind, Verdict,
         conditions::{Truth, reason},
     },
-    text::and_more,
+    util::text::and_more,
 };
 
 /// The lookup result for a boundary that is listed in `writeBoundaries` or refers to the lock.

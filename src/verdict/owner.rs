@@ -17,7 +17,7 @@ use crate::{
         recorded::Grant,
         term::{LeaseView, MAX_SAME_HOLDER_STEPS},
     },
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
 };
 
 /// The result of reading a holder's pod.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::rbac::v1::PolicyRule;
 
-use crate::{api::LimitName, text::and_more};
+use crate::{api::LimitName, util::text::and_more};
 
 pub(crate) const ADMISSION_GROUP: &str = "admissionregistration.k8s.io";
 /// The API groups of classic and constrained impersonation.

@@ -12,7 +12,7 @@ use crate::{
         WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, reason},
     },
-    text::{age, and_more},
+    util::text::{age, and_more},
 };
 
 /// The time within which the operator publishes the first write that it would refuse.

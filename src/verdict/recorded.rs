@@ -16,7 +16,7 @@ use crate::{
         WriteBoundaryStatus,
         conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
     },
-    text::age,
+    util::text::age,
 };
 
 /// The boundaries whose recorded verdict has expired, each with the reason that applies now.

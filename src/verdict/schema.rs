@@ -154,7 +154,7 @@ fn walk_object(path: &str, schema: &Value, fields: &Map<String, Value>, errors: 
         }
     }
     for (name, value) in fields {
-        let path = format!("{path}.{}", crate::text::shorten(name, 64));
+        let path = format!("{path}.{}", crate::util::text::shorten(name, 64));
         match properties.get(name) {
             // The API server drops a null that stands for an absent field.
             Some(_) if value.is_null() => {}

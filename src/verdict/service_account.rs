@@ -4,7 +4,7 @@
 use super::coverage::qualified_resource;
 use crate::{
     api::{Coverage, LimitName, NameList, WriteBoundarySpec, WriteException},
-    text::shorten,
+    util::text::shorten,
 };
 
 /// The entry of `status.coverage.guarded` for effects that an External boundary of the lock accounts for. The

@@ -13,9 +13,10 @@ use crate::{
     api::{BoundaryType, LimitName, WriteBoundarySpec, conditions::reason},
     audit::{
         inventory::{AccountKey, Inventory, WorkerAccounts},
-        rules::{Finding, controller},
-        systems::{catalog, external_effects},
+        rules::controller,
     },
+    findings::Finding,
+    systems::{catalog, external_effects},
     verdict::{
         boundary::{BoundaryEvaluation, with_predicted_limits},
         rbac::account_limits,

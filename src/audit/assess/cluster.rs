@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::{accounts::ByName, read::AuditItem};
 use crate::{
     api::BoundaryAdditions,
-    audit::object::ObjectId,
-    text::truncate_to_seconds,
+    findings::object::ObjectId,
+    util::text::truncate_to_seconds,
     verdict::installation::{Installation, Note, guard::AdmissionGuard, heartbeat::status_written_at},
 };
 

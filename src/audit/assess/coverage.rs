@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{
     api::{Coverage, KeyFences},
-    audit::{
-        inventory::Inventory,
+    audit::inventory::Inventory,
+    findings::{
+        catalogue as rule,
         object::{LocatedFinding, ObjectId},
-        rules::catalogue as rule,
     },
     verdict::{
         coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},

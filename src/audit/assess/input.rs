@@ -23,8 +23,10 @@ use crate::{
     audit::{
         baseline::Baseline,
         inventory::{Declarations, Inventory, scaffold},
+    },
+    findings::{
+        Finding, Severity, catalogue as rule,
         object::{LocatedFinding, ObjectId, SourceLocation},
-        rules::{Finding, Severity, catalogue as rule},
     },
     verdict::installation::Installation,
 };

@@ -15,7 +15,8 @@ use super::{
 };
 use crate::{
     api::{WriteBoundarySpec, WriteBoundaryStatus, kinds::is_built_in},
-    audit::{baseline::Baseline, rules::Severity},
+    audit::baseline::Baseline,
+    findings::Severity,
     verdict::{
         boundary,
         evidence::{self, Evidence, LockState},

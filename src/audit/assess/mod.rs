@@ -18,7 +18,7 @@ mod shared_tables;
 pub(crate) mod survey;
 pub(crate) mod verdicts;
 
-pub use crate::audit::object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation};
+pub use crate::findings::object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation};
 
 // Names from earlier releases.
 #[doc(hidden)]

@@ -18,12 +18,16 @@ use super::{
     read::AuditItem,
     verdicts::{Assessment, EvaluatedLock, record_findings},
 };
-use crate::audit::{
-    baseline::BaselineEntry,
-    inventory::{Inventory, scaffold},
-    object::{LocatedFinding, ObjectId, SourceLocation},
-    rules::Severity,
-    source::LockSite,
+use crate::{
+    audit::{
+        baseline::BaselineEntry,
+        inventory::{Inventory, scaffold},
+        source::LockSite,
+    },
+    findings::{
+        Severity,
+        object::{LocatedFinding, ObjectId, SourceLocation},
+    },
 };
 
 /// Objects that are deployed together.
@@ -211,7 +215,7 @@ fn with_environments(mut found: LocatedFinding, names: &[&str]) -> LocatedFindin
     const MAX_LISTED: usize = 3;
     if !names.is_empty() && !found.object.kind.is_empty() {
         let listed = names[..names.len().min(MAX_LISTED)].join(", ");
-        let more = crate::text::and_more(names.len().saturating_sub(MAX_LISTED));
+        let more = crate::util::text::and_more(names.len().saturating_sub(MAX_LISTED));
         found.finding.message = format!("{}. Environment: {listed}{more}", found.finding.message);
     }
     found

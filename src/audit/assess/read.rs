@@ -18,11 +18,14 @@ use crate::{
     },
     audit::{
         inventory::{self, Declarations, InventoryFact},
+        rules,
+    },
+    findings::{
+        Finding, Severity, catalogue as rule,
         object::{LocatedFinding, ObjectId, SourceLocation, annotations},
-        rules::{self, Finding, Severity, catalogue as rule},
         suppress::{self, Suppression},
     },
-    text::{is_dns_label, is_dns_subdomain, shorten},
+    util::text::{is_dns_label, is_dns_subdomain, shorten},
     verdict::schema::{self, FieldError},
 };
 

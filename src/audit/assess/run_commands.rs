@@ -11,11 +11,8 @@ use super::{
 };
 use crate::{
     api::GuardMode,
-    audit::{
-        inventory::{Declarations, Inventory, WorkloadCommand},
-        object::LocatedFinding,
-        rules::{Finding, catalogue as rule},
-    },
+    audit::inventory::{Declarations, Inventory, WorkloadCommand},
+    findings::{Finding, catalogue as rule, object::LocatedFinding},
 };
 
 type Locks = ByName<Box<Declared<LockObject>>>;

@@ -4,7 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::{
     api::{BoundaryVerdict, FencedLockSpec, LimitName, WriteBoundarySpec, conditions::reason},
-    audit::rules::{Finding, catalogue},
+    findings::{Finding, catalogue},
     verdict::boundary::{BoundaryEvaluation, with_predicted_limits},
 };
 

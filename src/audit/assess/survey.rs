@@ -4,10 +4,12 @@
 use serde::Serialize;
 
 use super::verdicts::Assessment;
-use crate::audit::{
-    object::{LocatedFinding, SourceLocation},
-    rules::catalogue as rule,
-    source::LockSite,
+use crate::{
+    audit::source::LockSite,
+    findings::{
+        catalogue as rule,
+        object::{LocatedFinding, SourceLocation},
+    },
 };
 
 /// Empty for the audit of a cluster.

@@ -13,10 +13,10 @@ use crate::{
         FencedLockStatus, LockClass, OwnerGrant, Verdict,
         conditions::{self, Truth, find, reason},
     },
-    audit::{
-        inventory::DetectedLock,
+    audit::{inventory::DetectedLock, rules},
+    findings::{
+        Finding, catalogue,
         object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation},
-        rules::{self, Finding, catalogue},
         suppress::Suppression,
     },
     verdict::{

@@ -8,9 +8,7 @@ use super::{
     config::{self, ConfigMaps},
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism},
-    disjoint_locks, elections,
-    leases::{self, LeaseSummary},
-    permissions, related,
+    disjoint_locks, elections, permissions, related,
     run_command::RunLock,
     sharing,
     summary::{self, WorkloadSummary},
@@ -18,9 +16,10 @@ use super::{
     workers::WorkerAccounts,
     workload,
 };
-use crate::audit::{
+use crate::findings::{
+    Finding,
+    leases::{self, LeaseSummary},
     object::{ObjectId, SourceLocation},
-    rules::Finding,
     suppress::Suppression,
 };
 

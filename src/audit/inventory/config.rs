@@ -13,8 +13,8 @@ use super::{
     relation,
     settings::{self, ElectionSetting},
 };
-use crate::audit::{
-    object::ObjectId,
+use crate::{
+    findings::object::ObjectId,
     systems::{self, SignSet, catalog},
 };
 

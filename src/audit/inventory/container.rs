@@ -9,7 +9,7 @@ use super::{
     run_command::{self, RunLock},
     settings::{self, ElectionSetting, SettingKind},
 };
-use crate::audit::systems::{SignSet, catalog, image_repository};
+use crate::systems::{SignSet, catalog, image_repository};
 
 /// A ConfigMap, and one of its keys.
 pub(super) type ConfigMapKey = (String, String);

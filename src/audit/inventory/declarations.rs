@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::detected_lock::{DetectedLock, LockMechanism};
-use crate::audit::object::ObjectId;
+use crate::findings::object::ObjectId;
 
 /// A workload's namespace, lower-case kind and name.
 type WorkloadKey = (String, String, String);

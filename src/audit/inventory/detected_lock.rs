@@ -5,9 +5,10 @@ use std::{fmt, sync::Arc};
 use super::singleton;
 use crate::{
     api::TokenKind,
-    audit::{
+    findings::{
+        Finding, Rule, catalogue,
+        leases::{self, LeaseSummary},
         object::{ObjectId, SourceLocation},
-        rules::{Finding, Rule, catalogue},
         suppress::Suppression,
     },
 };
@@ -123,16 +124,18 @@ impl DetectedLock {
                 );
                 (container.clone(), message)
             }
-            LockMechanism::Lease { seen } => (
-                String::new(),
-                format!(
-                    "{seen}, and has no FencedLock: declare it (--scaffold generates the manifest) and \
-                     choose its class"
-                ),
-            ),
+            LockMechanism::Lease { seen } => return leases::unclassified(seen),
             LockMechanism::Single(single) => (single.key().to_owned(), single.message()),
         };
         self.rule().finds(about, message)
+    }
+}
+
+impl LeaseSummary {
+    /// Converts the Lease into a detected lock.
+    pub fn found(self) -> DetectedLock {
+        let form = LockMechanism::Lease { seen: self.describe() };
+        DetectedLock { object: self.id, place: self.place, form, suppressions: self.suppressions }
     }
 }
 

@@ -6,10 +6,9 @@ use super::{
     detected_lock::{DetectedLock, LockMechanism},
     elections::DetectedElection,
 };
-use crate::audit::{
-    assess::{ObjectId, SourceLocation},
-    rules::{Finding, catalogue as rule},
-    suppress::Suppression,
+use crate::{
+    audit::assess::{ObjectId, SourceLocation},
+    findings::{Finding, catalogue as rule, suppress::Suppression},
 };
 
 /// A container that acquires a lock stored in a Kubernetes object.

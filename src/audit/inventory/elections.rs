@@ -1,7 +1,7 @@
 //! Detects the locks that a workload's containers acquire, from its manifest, its ConfigMaps and its
 //! ServiceAccount's permissions.
 //!
-//! Start with [`detect`]. Detection uses the definitions in `src/audit/systems/catalog/` and the common
+//! Start with [`detect`]. Detection uses the definitions in `src/systems/catalog/` and the common
 //! leader election flags. A flag that disables the election is trusted. Permission to write Leases is
 //! sufficient evidence only if nothing else is known about the application.
 
@@ -20,10 +20,8 @@ use super::{
 };
 use crate::{
     api::TokenKind,
-    audit::{
-        rules::{Finding, Severity, catalogue as rule},
-        systems::{self, ContainerMatch, ResolvedName, SignSet, SignSources, SystemLock, catalog},
-    },
+    findings::{Finding, Severity, catalogue as rule},
+    systems::{self, ContainerMatch, ResolvedName, SignSet, SignSources, SystemLock, catalog},
 };
 
 /// A detected leader election.

@@ -5,7 +5,7 @@
 //!
 //! - `settings` recognises the names of flags and variables.
 //! - `workload`, `container`, `config` and `permissions` parse objects.
-//! - `elections` combines those objects with the definitions in `audit::systems`.
+//! - `elections` combines those objects with the definitions in `systems`.
 //! - `singleton` detects singleton patterns, and `concurrency` and `volumes` detect concurrent pods.
 //! - `entrypoint` decides whether a container runs the application of its image.
 //! - `relation` parses the objects that refer to a workload, and `related` evaluates workloads together.
@@ -25,7 +25,6 @@ mod detected_lock;
 mod disjoint_locks;
 mod elections;
 mod entrypoint;
-pub mod leases;
 mod permissions;
 mod related;
 mod relation;
@@ -46,7 +45,6 @@ pub use collect::{Inventory, InventoryFact, InventoryResult};
 pub(super) use collect::{WorkloadCommand, extract_fact};
 pub use declarations::Declarations;
 pub use detected_lock::{DetectedLock, LockMechanism, is_undeclared};
-pub use leases::LeaseSummary;
 pub(super) use permissions::AccountKey;
 pub(crate) use release::{Release, is_release};
 pub(crate) use summary::WorkloadSummary;
@@ -59,3 +57,4 @@ pub use self::{
     DetectedLock as FoundLock, InventoryFact as Fact, InventoryResult as Inventoried,
     LeaseSummary as LeaseSeen, LockMechanism as Form,
 };
+pub use crate::findings::leases::{self, LeaseSummary};

@@ -12,8 +12,10 @@ use k8s_openapi::api::rbac::v1 as rbac;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::leases::NODE_LEASES;
-use crate::{api::subject::Subject, audit::assess::ObjectId, verdict::coverage::rbac::grants_writes};
+use crate::{
+    api::subject::Subject, audit::assess::ObjectId, findings::leases::NODE_LEASES,
+    verdict::coverage::rbac::grants_writes,
+};
 
 /// A role, by whether it is a ClusterRole, its namespace and its name.
 type RoleKey = (bool, Arc<str>, Arc<str>);

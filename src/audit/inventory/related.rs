@@ -3,8 +3,8 @@
 use std::collections::{HashMap, hash_map::Entry};
 
 use super::{concurrency::PodConcurrency, relation::Relation, workload::Workload};
-use crate::audit::{
-    rules::{Finding, catalogue as rule},
+use crate::{
+    findings::{Finding, catalogue as rule},
     systems::SingleInstance,
 };
 

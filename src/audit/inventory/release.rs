@@ -10,11 +10,9 @@ use super::{
     workload::{self, InferredFrom, Workload},
 };
 use crate::{
-    audit::{
-        object::{ObjectId, SourceLocation},
-        systems::{ChartContainer, catalog, flatten_value},
-    },
+    findings::object::{ObjectId, SourceLocation},
     manifests,
+    systems::{ChartContainer, catalog, flatten_value},
 };
 
 /// The kind that stands for a chart's dependency, which is not a Kubernetes object.

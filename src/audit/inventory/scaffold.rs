@@ -24,7 +24,7 @@ use crate::{
         assess::ObjectId,
         source::{LockSite, SiteDeclaration},
     },
-    text::{printable, shorten, yaml_quoted as quoted},
+    util::text::{printable, shorten, yaml_quoted as quoted},
 };
 
 /// Renders one YAML document per distinct detected lock.

@@ -7,8 +7,8 @@ use serde_json::json;
 use super::workload::Workload;
 use crate::{
     api::BoundaryType,
-    audit::systems::{KnownController, catalog},
-    text::{printable, yaml_quoted},
+    systems::{KnownController, catalog},
+    util::text::{printable, yaml_quoted},
 };
 
 /// Starts each line that the user can uncomment.

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use crate::text::shell_words;
+use crate::util::text::shell_words;
 
 /// The meaning of a leader election setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -9,10 +9,9 @@ use super::{
     elections::DetectedElection,
     timing::{self, ElectionDeadlines},
 };
-use crate::audit::{
-    assess::{ObjectId, SourceLocation},
-    rules::{Finding, catalogue as rule},
-    suppress::Suppression,
+use crate::{
+    audit::assess::{ObjectId, SourceLocation},
+    findings::{Finding, catalogue as rule, suppress::Suppression},
 };
 
 /// A container that elects on a Lease whose name is known.

@@ -4,7 +4,7 @@ use super::{
     config::ConfigMaps, detected_lock::LockMechanism, elections, permissions::ManifestRbac,
     run_command::RunLock, workers::WorkerAccounts, workload::Workload,
 };
-use crate::audit::object::ObjectId;
+use crate::findings::object::ObjectId;
 
 /// The locks and the identity of a workload.
 #[derive(Debug, Default)]

@@ -8,9 +8,9 @@
 use std::{borrow::Cow, time::Duration};
 
 use super::settings::{ElectionSetting, SettingKind, parse_duration};
-use crate::audit::{
-    assess::ObjectId,
-    rules::{Finding, catalogue as rule},
+use crate::{
+    audit::assess::ObjectId,
+    findings::{Finding, catalogue as rule},
 };
 
 /// The default lease duration, renew deadline and retry period in seconds, as in client-go's examples,

@@ -3,10 +3,7 @@
 use std::collections::HashSet;
 
 use super::workload::Workload;
-use crate::audit::{
-    object::ObjectId,
-    rules::{Finding, catalogue as rule},
-};
+use crate::findings::{Finding, catalogue as rule, object::ObjectId};
 
 /// Returns the volume claims whose only access mode is `ReadWriteOnce`.
 pub(super) fn read_write_once_claims(workloads: &[Workload]) -> HashSet<(String, String)> {

@@ -16,7 +16,7 @@ use super::{
     workload::Workload,
 };
 use crate::{
-    audit::object::ObjectId,
+    findings::object::ObjectId,
     verdict::coverage::{Permissions, rbac},
 };
 

@@ -13,11 +13,13 @@ use super::{
     run_command::RunLock,
     singleton::{self, Single},
 };
-use crate::audit::{
-    assess::{ObjectId, SourceLocation},
-    object::annotations,
-    rules::Finding,
-    suppress::{self, Suppression},
+use crate::{
+    audit::assess::{ObjectId, SourceLocation},
+    findings::{
+        Finding,
+        object::annotations,
+        suppress::{self, Suppression},
+    },
     systems::{SignSet, catalog},
 };
 

@@ -5,9 +5,10 @@
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::{catalogue as rule, finding::Finding, keywords};
+use super::keywords;
 use crate::{
     api::{BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch},
+    findings::{catalogue as rule, finding::Finding},
     verdict::{
         acceptance, boundary,
         schema::FieldError,

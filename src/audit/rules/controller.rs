@@ -2,11 +2,11 @@
 
 use std::fmt::Display;
 
-use super::{catalogue::CONTROLLER_MAY_BE_BLOCKED, finding::Finding};
 use crate::{
     api::{Reacquire, Refuse, WriteBoundarySpec},
-    audit::systems::KnownController,
-    text::shorten,
+    findings::{catalogue::CONTROLLER_MAY_BE_BLOCKED, finding::Finding},
+    systems::KnownController,
+    util::text::shorten,
 };
 
 /// Compares a boundary with the needs of the `controllers` and `workloads` that use its account.

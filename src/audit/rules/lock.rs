@@ -4,17 +4,17 @@
 
 use serde_json::Value;
 
-use super::{
-    catalogue, catalogue as rule,
-    finding::{Finding, Rule, Severity},
-    keywords::{self, DATA_KEYWORDS, find_keyword},
-};
+use super::keywords::{self, DATA_KEYWORDS, find_keyword};
 use crate::{
     api::{
         BoundaryVerdict, Contract, FencedLockSpec, LockClass, Reacquire, TokenKind, Verdict,
         WriteBoundarySpec, conditions::reason,
     },
-    audit::systems::catalog,
+    findings::{
+        catalogue, catalogue as rule,
+        finding::{Finding, Rule, Severity},
+    },
+    systems::catalog,
     verdict::{
         self,
         lock::{BoundaryLookup, RequiredBoundary},

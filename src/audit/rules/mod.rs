@@ -2,14 +2,13 @@
 //! page.
 //!
 //! Start with [`lock::check`] and [`boundary::check`], which turn verdicts into findings. Rules never change
-//! a verdict: they add an ID, a severity and problems that it does not cover. `catalogue` lists the rules,
+//! a verdict: they add an ID, a severity and problems that it does not cover. `findings` lists the rules,
 //! and `keywords` holds the keyword heuristics. Undeclared locks are detected in [`super::inventory`].
 
 pub mod boundary;
-pub mod catalogue;
 pub(super) mod controller;
-mod finding;
 mod keywords;
 pub mod lock;
 
-pub use finding::{Finding, Rule, Severity};
+// Names from earlier releases.
+pub use crate::findings::{Finding, Rule, Severity, catalogue};

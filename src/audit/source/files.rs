@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::audit::systems::Language;
+use crate::systems::Language;
 
 /// The support for a source file's language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::{
     lexer::{IN_STRING, SourceText},
     syntax::{is_word, lossy},
 };
-use crate::{audit::systems::Argument, text::shorten};
+use crate::{systems::Argument, util::text::shorten};
 
 /// The maximum length of a name.
 const MAX_LEN: usize = 100;

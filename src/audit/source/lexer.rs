@@ -5,7 +5,7 @@
 
 use memchr::{memchr, memmem};
 
-use crate::audit::systems::Language;
+use crate::systems::Language;
 
 /// Three views of a file, with the same byte offsets.
 pub(super) struct SourceText<'a> {

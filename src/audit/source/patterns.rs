@@ -6,7 +6,7 @@ use regex::bytes::{Regex, RegexSet, RegexSetBuilder};
 use serde::Deserialize;
 
 use super::{site::LockApi, syntax::compile};
-use crate::audit::systems::{Argument, Language, SourcePattern, catalog};
+use crate::systems::{Argument, Language, SourcePattern, catalog};
 
 /// A project's own function or annotation that takes a lock, as named in `.fencedlock.yaml`.
 #[derive(Clone, Debug, Deserialize)]

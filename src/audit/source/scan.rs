@@ -17,10 +17,12 @@ use super::{
     site::LockApi,
     syntax::{Scope, compile, is_word, lossy},
 };
-use crate::audit::{
-    object::SourceLocation,
-    rules::Finding,
-    suppress::{self, Suppression},
+use crate::{
+    findings::{
+        Finding,
+        object::SourceLocation,
+        suppress::{self, Suppression},
+    },
     systems::{Argument, Language},
 };
 

@@ -6,12 +6,12 @@ use serde_json::Value;
 
 use crate::{
     api::TokenKind,
-    audit::{
+    findings::{
+        Finding, catalogue as rule,
         object::{ObjectId, SourceLocation, annotations},
-        rules::{Finding, catalogue as rule},
         suppress::Suppression,
-        systems::SourcePattern,
     },
+    systems::SourcePattern,
 };
 
 /// The library and store behind a call.

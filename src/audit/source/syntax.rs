@@ -5,7 +5,7 @@ use std::{ops::Range, sync::LazyLock};
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::lexer::{IN_STRING, SourceText};
-use crate::audit::systems::Language;
+use crate::systems::Language;
 
 /// The maximum number of bytes that are searched for the end of a call or the start of a function.
 const MAX_DISTANCE: usize = 32 << 10;

@@ -11,7 +11,7 @@ use super::{
     scan::{Call, FileScan, PossibleCall},
     site::{LockApi, LockSite},
 };
-use crate::audit::systems::Language;
+use crate::systems::Language;
 
 /// A function that takes a lock for its callers.
 struct WrapperFunction {

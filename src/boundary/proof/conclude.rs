@@ -13,7 +13,7 @@ use super::{
 use crate::{
     api::{self, Contract, DrillProbe, LimitName, ProbeResult, conditions::MAX_MESSAGE},
     boundary::fence::Fence,
-    text::shorten,
+    util::text::shorten,
     verdict::evidence::{BoundaryFindings, ProofSummary},
 };
 
@@ -222,7 +222,7 @@ fn describe_bypasses(examination: &Examination, by_writer: bool) -> Option<Strin
     let fits = |count: &usize| texts[..*count].join(SEPARATOR).len() + SUFFIX_BYTES <= MAX_MESSAGE;
     let count = (1..=texts.len()).take_while(fits).last().unwrap_or(1);
     let (named, others) = texts.split_at_checked(count)?;
-    Some(format!("{}{}", named.join(SEPARATOR), crate::text::and_more(others.len())))
+    Some(format!("{}{}", named.join(SEPARATOR), crate::util::text::and_more(others.len())))
 }
 
 /// The separator between bypass descriptions.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{
     api::{Contract, LimitName, ProbeOutcome, ProbeResult, WritesPerEpoch},
-    text::shorten,
+    util::text::shorten,
 };
 
 /// One check of a guard's behaviour within a proof.

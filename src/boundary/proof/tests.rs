@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::{Contract, LimitName, WritesPerEpoch},
-    boundary::memory::canary::{Flaw, MemoryCanary},
+    backends::memory::canary::{Flaw, MemoryCanary},
     verdict::evidence::BoundaryFindings,
 };
 

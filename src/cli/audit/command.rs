@@ -27,7 +27,7 @@ use crate::{
         files::{self, ReadOptions},
         render::{RenderOptions, ValuesFile},
     },
-    text::{plural, printable, shorten},
+    util::text::{plural, printable, shorten},
 };
 
 #[derive(Debug, clap::Args)]

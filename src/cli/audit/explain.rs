@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::{audit::rules::catalogue, cli::failure::Failure, table};
+use crate::{cli::failure::Failure, findings::catalogue, util::table};
 
 pub(super) fn run(rule: &str) -> Result<u8, Failure> {
     let mut out = io::stdout();

@@ -6,7 +6,7 @@ use crate::{
     audit::assess::{coverage::Coverages, lookup::AuditOptions, survey::Survey, verdicts::Assessment},
     cli::{failure::Failure, support::output},
     report::{Format, TerminalStyle},
-    text::printable,
+    util::text::printable,
 };
 
 /// An output format and its destination.

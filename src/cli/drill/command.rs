@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     admin::{examinations::examine_drained, real_drill::RealDrill},
-    audit::drill::{self, FullReport},
     cli::failure::{EXIT_PROBLEM_FOUND, Failure},
+    findings::drill::{self, FullReport},
     page,
 };
 
@@ -61,8 +61,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        audit::drill::{ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
-        schemas::{published_schema, validation_errors},
+        findings::drill::{ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
+        util::schemas::{published_schema, validation_errors},
     };
 
     /// A report that has every optional section.

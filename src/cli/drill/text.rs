@@ -4,9 +4,11 @@ use std::fmt::Write as _;
 
 use crate::{
     api::{DrillProbe, ProbeOutcome},
-    audit::drill::{Conduct, FullReport, Rehearsed, Report, Workers},
-    table,
-    text::{format_micros, printable, shorten},
+    findings::drill::{Conduct, FullReport, Rehearsed, Report, Workers},
+    util::{
+        table,
+        text::{format_micros, printable, shorten},
+    },
 };
 
 /// Renders the complete report.

@@ -5,13 +5,14 @@ use std::io::{self, IsTerminal, Write};
 use super::args::Args;
 use crate::{
     api::BoundaryType,
-    boundary::{catalogue::Catalogue, manual_guards, mysql, postgres},
+    backends::{manual_guards, mysql, postgres},
+    boundary::catalogue::Catalogue,
     cli::{
         failure::{Failure, runtime},
         support::cluster,
     },
     init::{self, Choices, DatabaseType, Facts, InitError, gather},
-    text::printable,
+    util::text::printable,
 };
 
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
@@ -78,8 +79,8 @@ async fn read_facts(args: &Args, choices: &Choices) -> Result<Facts, Failure> {
 async fn read_catalogue(args: &Args, type_: DatabaseType) -> Result<Option<Catalogue>, Failure> {
     let Some(access) = args.database.optional() else { return Ok(None) };
     let catalogue = match type_ {
-        DatabaseType::Postgres => postgres::catalogue::read(&access).await,
-        DatabaseType::MySql => mysql::catalogue::read(&access).await,
+        DatabaseType::Postgres => postgres::audit::catalogue::read(&access).await,
+        DatabaseType::MySql => mysql::audit::catalogue::read(&access).await,
     };
     catalogue.map(Some).map_err(|error| {
         Failure::Other(format!(

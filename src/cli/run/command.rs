@@ -16,8 +16,6 @@ use super::{
 };
 use crate::{
     api::{FencedLock, ShortDuration},
-    boundary::worker::{WorkerEnvironment, has_lagging_observer, startup_warnings},
-    child_process::{ChildProcess, Signals, exit_code, start, start_without_epoch},
     cli::{
         failure::{self, Failure},
         operator,
@@ -29,6 +27,10 @@ use crate::{
         hold::{Hold, LEASE_LOST, Lock, Progress, hold_with},
     },
     epoch::{Epoch, Holder},
+    worker::{
+        child_process::{ChildProcess, Signals, exit_code, start, start_without_epoch},
+        environment::{WorkerEnvironment, has_lagging_observer, startup_warnings},
+    },
 };
 
 /// The interval at which a lagging guard in mode Observe is polled.

@@ -19,7 +19,7 @@ use crate::{
         hold::{Hold, Lock, Progress},
     },
     epoch::Epoch,
-    text::shorten,
+    util::text::shorten,
 };
 
 /// Long enough for a failover of the operator, or for an activation that has to terminate a former owner's

@@ -1,6 +1,6 @@
 //! The database connection of a command. The URL contains a password, so it is read from the environment.
 
-use crate::{boundary::postgres::ConnectionSource, cli::failure::Failure};
+use crate::{boundary::ConnectionSource, cli::failure::Failure};
 
 /// The URL of a database.
 #[derive(clap::Args)]

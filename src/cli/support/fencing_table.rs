@@ -2,8 +2,7 @@
 
 use crate::{
     admin::fencing::{BoundaryFencing, FencingReport, FencingState},
-    table,
-    text::printable,
+    util::{table, text::printable},
 };
 
 /// Renders a table, and a note for each boundary that may accept a former owner. `heading` labels the last

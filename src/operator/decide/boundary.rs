@@ -22,7 +22,7 @@ use crate::{
     },
     epoch::Epoch,
     operator::state::proof_record::{KnownFence, UnreportedResults, is_rolled_back},
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
     verdict::{
         self, acceptance,
         conditions::health::{self, StoreHealth},

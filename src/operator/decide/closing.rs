@@ -9,7 +9,8 @@ use super::{
 };
 use crate::{
     api::{BoundaryType, Fence, FencedLockStatus},
-    boundary::{Owner, fence::owner_to_admit, redis},
+    backends::redis,
+    boundary::{Owner, fence::owner_to_admit},
     epoch::{
         Epoch,
         grant::{GrantDecision, GrantOutcome},

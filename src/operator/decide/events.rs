@@ -11,7 +11,7 @@ use crate::{
         recorded::{Grant, GrantState, RevocationStatus},
         term::TermRule,
     },
-    text::shorten,
+    util::text::shorten,
     verdict::lock::OwnerUnique,
 };
 

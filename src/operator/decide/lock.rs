@@ -29,7 +29,7 @@ use crate::{
         recent::{self, RecentOwner},
         recorded::{self, Grant, OwnerRecord},
     },
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
     verdict::{
         self, boundary,
         conditions::{

@@ -1,7 +1,9 @@
 //! Messages about orphaned guards, whose WriteBoundary was deleted. Such a guard admits only its last owner,
 //! and the operator activates no new one (docs/design.md, Recovery).
 
-use crate::{api::BoundaryType, boundary::proof::OtherGuard, operator::objects::key::Key, text::and_more};
+use crate::{
+    api::BoundaryType, boundary::proof::OtherGuard, operator::objects::key::Key, util::text::and_more,
+};
 
 /// The boundary's namespace and name.
 pub(crate) fn key(guard: &OtherGuard) -> Option<Key> {

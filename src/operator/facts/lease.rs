@@ -8,8 +8,8 @@ use crate::{
         FencedLock, FencedLockStatus, LenientLease,
         conditions::{is_false, lock as on_lock},
     },
-    audit::inventory::leases::NODE_LEASES,
     epoch::{grant::LeaseRead, term::LeaseView},
+    findings::leases::NODE_LEASES,
     operator::{
         decide::{Freshness, LockSnapshot},
         error::{ApiRequest, Error, is_not_found},

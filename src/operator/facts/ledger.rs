@@ -7,8 +7,10 @@ use crate::{
         GuardMode, Ledger, WriteBoundary,
         conditions::{Finding, boundary as on_boundary, find, reason},
     },
-    boundary::postgres,
-    ledger::condition::{self, LedgerFacts, LedgerState},
+    backends::{
+        ledger::condition::{self, LedgerFacts, LedgerState},
+        postgres,
+    },
     operator::{
         objects::key::{Key, key_of},
         shard::Shard,

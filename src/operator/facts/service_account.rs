@@ -2,8 +2,8 @@
 
 use crate::{
     api::{BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus},
-    audit::systems::{external_effects, unknown_effects},
     operator::{objects::key::key_of, shard::Shard},
+    systems::{external_effects, unknown_effects},
     verdict::{
         evidence::BoundaryFindings,
         service_account::{self, DELEGATED_EFFECTS},

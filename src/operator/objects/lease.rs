@@ -12,8 +12,8 @@ use serde_json::{Map, Value};
 
 use crate::{
     api::parse_lease_time,
-    audit::{inventory::leases, rules::catalogue, suppress},
     epoch::term::LeaseView,
+    findings::{catalogue, leases, suppress},
 };
 
 /// The fields of a watched Lease that the operator needs.

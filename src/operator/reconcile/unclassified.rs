@@ -7,10 +7,9 @@ use kube::{Api, Resource};
 
 use crate::{
     api::LenientLease,
-    audit::{
-        inventory::{self, leases},
+    findings::{
+        Severity, leases,
         object::{ObjectId, SourceLocation},
-        rules::Severity,
     },
     operator::{
         decide::events::EventDraft, objects::key::Key, shard::Shard, state::watch_health::WatchState,
@@ -59,12 +58,10 @@ async fn report_lease(shard: &Shard, key: &Key) -> kube::Result<()> {
         name: name.into(),
     };
     let value = serde_json::to_value(&lease).map_err(kube::Error::SerdeError)?;
-    let Some(found) =
-        leases::lease(&value, &id, &SourceLocation::default()).map(inventory::LeaseSummary::found)
-    else {
+    let Some(found) = leases::lease(&value, &id, &SourceLocation::default()) else {
         return Ok(());
     };
-    let finding = found.finding();
+    let finding = leases::unclassified(&found.describe());
     let event = EventDraft {
         reason: "UnclassifiedLease",
         warning: finding.severity > Severity::Info,

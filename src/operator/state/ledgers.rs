@@ -1,5 +1,5 @@
 //! Reads the ledgers of external receivers in the background, on each boundary's schedule.
-//! [`crate::ledger::condition`] evaluates the results.
+//! [`crate::backends::ledger::condition`] evaluates the results.
 
 use std::{
     collections::HashMap,
@@ -14,12 +14,12 @@ use super::{
 };
 use crate::{
     api::{Ledger, WriteBoundary, conditions::reason},
-    boundary::{BackendError, Connector, postgres::ConnectionSource},
-    ledger::{
-        LedgerLocation,
+    backends::ledger::{
         condition::{self, LedgerState},
         read::{Counts, Reader},
     },
+    boundary::{BackendError, ConnectionSource, Connector},
+    ledger::LedgerLocation,
     operator::{
         objects::key::{Key, SpecVersion, spec_version},
         settings::POLL_INTERVAL,

@@ -7,7 +7,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use crate::{
     api::{Observed, ObservedWriter, conditions::MAX_MESSAGE},
     boundary::Report,
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
 };
 
 const MAX_WRITERS: usize = 16;

@@ -18,9 +18,9 @@ use crate::{
         self, BoundaryVerdict, Drill, ProofSchedule, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
     },
+    backends::mysql::has_outdated_proof,
     boundary::{
         Fence, MovedBy, Urgency,
-        mysql::has_outdated_proof,
         proof::{self, Examination, OtherGuard, ProbeResults, Proven, conclude},
     },
     epoch::Epoch,
@@ -28,7 +28,7 @@ use crate::{
         fingerprint::fingerprint,
         key::{Key, SpecVersion, key_of, spec_version},
     },
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
     verdict::{
         boundary::MAX_CLOCK_SKEW,
         evidence::{BoundaryFindings, from_status},
@@ -660,7 +660,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::boundary::{Backend, ExamineRequest, memory::Memory, proof::NamedLimit};
+    use crate::{
+        backends::memory::Memory,
+        boundary::{Backend, ExamineRequest, proof::NamedLimit},
+    };
 
     fn timed(examination: Arc<Examination>) -> TimedExamination {
         TimedExamination {

@@ -34,7 +34,7 @@ use crate::{
         proof::{Examination, NamedLimit, OtherGuard},
     },
     operator::objects::key::{Key, SpecVersion, key_of, spec_version},
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
     verdict::{
         claims::{self, Claims},
         evidence::BoundaryFindings,
@@ -662,10 +662,8 @@ mod tests {
     use super::*;
     use crate::{
         api::DRILL_ANNOTATION,
-        boundary::{
-            Activation, Observation, QueuedReport,
-            memory::{Behaviour, Memory},
-        },
+        backends::memory::{Behaviour, Memory},
+        boundary::{Activation, Observation, QueuedReport},
     };
 
     /// An examination keeps running across a leadership change, and the next one waits for it because both

@@ -2,7 +2,7 @@
 //! computed on scrape. No object is made for them.
 //!
 //! [`Unclassified`] stores the Leases from the watch, and `reconcile::unclassified` writes the Events.
-//! [`crate::audit::inventory::leases`] decides which Leases are locks.
+//! [`crate::findings::leases`] decides which Leases are locks.
 
 use std::{collections::HashMap, time::Instant};
 

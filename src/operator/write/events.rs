@@ -25,7 +25,7 @@ use crate::{
         objects::fingerprint::fingerprint,
         settings::replica_name,
     },
-    text::{printable, shorten},
+    util::text::{printable, shorten},
 };
 
 /// The log target. Users filter logs by it, so it does not follow the module's name.

@@ -10,7 +10,7 @@ use ignore::gitignore::Gitignore;
 use serde_json::Value;
 
 use super::repository::{Repository, join};
-use crate::{manifests, text::without_password};
+use crate::{manifests, util::text::without_password};
 
 /// The limits on a chart with its dependencies.
 const MAX_FILES: usize = 20_000;

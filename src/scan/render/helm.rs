@@ -25,7 +25,7 @@ use crate::{
     },
     manifests::{self, ParseProblem, Parsed},
     scan::{document::Extracted, unrendered},
-    text::is_dns_label,
+    util::text::is_dns_label,
 };
 
 /// The version that templates see. Helm's default depends on how it was built, and can be too old for a chart.

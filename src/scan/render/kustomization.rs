@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     manifests::{self, KUSTOMIZATION_FILES, Parsed},
-    text::without_password,
+    util::text::without_password,
 };
 
 /// The maximum number of references that are followed from one kustomization.

@@ -16,7 +16,7 @@ use crate::{
         document::{Destination, Extracted},
         unrendered,
     },
-    text::and_more,
+    util::text::and_more,
 };
 
 /// An object in one of the kustomization's manifests.

@@ -204,7 +204,10 @@ fn owned() -> LockState {
 /// The operator never sends probes to an external receiver, so it cannot detect one that ignores epochs.
 #[test]
 fn an_external_receiver_is_never_proven() {
-    assert!(!crate::boundary::is_built_in(&external_spec(None)), "there is nothing that could send a probe");
+    assert!(
+        !crate::api::kinds::is_built_in(&external_spec(None)),
+        "there is nothing that could send a probe"
+    );
     for (expires, expected) in [
         (None, (BoundaryVerdict::CannotEnforce, reason::CANNOT_ENFORCE)),
         (Some(NOW - 1), (BoundaryVerdict::CannotEnforce, reason::RISK_ACCEPTANCE_EXPIRED)),

@@ -8,7 +8,7 @@ use crate::{
         BoundaryVerdict, RiskAcceptance,
         conditions::{self, Finding, Truth, boundary as on_boundary, find, reason},
     },
-    text::shorten,
+    util::text::shorten,
     verdict::{
         acceptance, boundary,
         evidence::{self, Evidence, LockState},

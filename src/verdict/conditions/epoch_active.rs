@@ -8,7 +8,7 @@ use crate::{
         mint::{MintError, ReservationError},
         recorded::{Grant, GrantState, RevocationStatus},
     },
-    text::shorten,
+    util::text::shorten,
 };
 
 /// Maximum length of a cause quoted in a message, in bytes. Leaves room for the remedy that follows it.

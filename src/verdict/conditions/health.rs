@@ -9,7 +9,7 @@ use crate::{
         conditions::{Finding, Truth, boundary as on_boundary, find, is_false, lock as on_lock, reason},
     },
     epoch::term::LeaseView,
-    text::{and_more, shorten},
+    util::text::{and_more, shorten},
     verdict::evidence::Evidence,
 };
 

@@ -13,7 +13,7 @@ use crate::{
         conditions::{Finding, Truth, find, lock as on_lock, reason},
     },
     epoch::{Epoch, EpochFloor},
-    text::{shorten, truncate_to_seconds},
+    util::text::{shorten, truncate_to_seconds},
 };
 
 /// A boundary whose database issues epochs, as its status describes it.

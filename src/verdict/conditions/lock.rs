@@ -12,7 +12,7 @@ use crate::{
         BoundaryVerdict, LockClass, Rollout, Verdict,
         conditions::{self, Finding, Truth, find, lock as on_lock, reason},
     },
-    text,
+    util::text,
     verdict::{
         boundary,
         fenced::Fencing,

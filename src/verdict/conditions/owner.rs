@@ -19,7 +19,7 @@ use crate::{
         grant::GrantOutcome,
         recorded::{GrantState, RevocationStatus},
     },
-    text::{self, printable, shorten},
+    util::text::{self, printable, shorten},
 };
 
 /// Timeout after which a holder in a normal delay counts as stuck. It exceeds the default time allowed for a

@@ -10,7 +10,7 @@ use crate::{
         conditions::{Finding, Truth, lock as on_lock, reason},
     },
     epoch::{Epoch, EpochFloor},
-    text::{self, shorten},
+    util::text::{self, shorten},
 };
 
 /// Inputs for the owner status of a lock outside Kubernetes.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     api::{Coverage, NameList, SqlTables, WriteBoundarySpec},
-    text::shorten,
+    util::text::shorten,
 };
 
 /// A target that the worker has permission to write.

@@ -9,7 +9,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt;
 
-use crate::{api::OPERATOR_ELECTION_LABEL, digest::sha256};
+use crate::{api::OPERATOR_ELECTION_LABEL, util::digest::sha256};
 
 /// The namespaces that the operator serves, separated by commas. Empty for all of them.
 const NAMESPACES_ANNOTATION: &str = "fencedlock.dev/namespaces";

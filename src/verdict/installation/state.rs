@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::{WriteBoundaryStatus, conditions::reason},
-    text::and_more,
+    util::text::and_more,
     verdict::recorded::Withdrawal,
 };
 

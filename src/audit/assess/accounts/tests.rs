@@ -5,14 +5,12 @@ use serde_json::{Value, json};
 
 use crate::{
     api::Verdict,
-    audit::{
-        assess::{
-            SourceLocation,
-            input::{Assessment, AuditInput, AuditOptions},
-            read,
-        },
-        rules::Severity,
+    audit::assess::{
+        SourceLocation,
+        input::{Assessment, AuditInput, AuditOptions},
+        read,
     },
+    findings::Severity,
 };
 
 const NOW: &str = "2026-12-01T00:00:00Z";

@@ -1,0 +1,471 @@
+//! Decides which holders of a bypassing permission are findings. No I/O.
+
+use std::collections::BTreeMap;
+
+use super::{
+    permissions::{BypassPermissions, GuardContext},
+    rbac::Rbac,
+};
+use crate::{
+    api::{ClaimKind, SubjectExemption, subject::Subject},
+    backends::kubernetes::default_exemptions,
+    boundary::proof::Bypass,
+    util::text::and_more,
+    verdict::rbac::RbacPermission,
+};
+
+/// The maximum number of bypasses listed per subject.
+const MAX_LISTED: usize = 2;
+
+/// Returns the bypasses of a guard on Kubernetes objects, and informational notes.
+pub(crate) fn find(
+    rbac: &Rbac,
+    context: &GuardContext,
+    claim: ClaimKind,
+    exempt: &[SubjectExemption],
+) -> (Vec<Bypass>, Vec<String>) {
+    let mut permissions = BypassPermissions::for_policies(context, claim);
+    permissions.add_indirect_writes(context);
+    let audit = BypassAudit { rbac, context, claim, exempt, exempt_field: "spec.kubernetes.exemptSubjects" };
+    audit.evaluate(&permissions, |_| true)
+}
+
+/// The input of one boundary's audit.
+pub(crate) struct BypassAudit<'a> {
+    pub(crate) rbac: &'a Rbac,
+    pub(crate) context: &'a GuardContext,
+    pub(crate) claim: ClaimKind,
+    pub(crate) exempt: &'a [SubjectExemption],
+    /// The path of `exempt` in the WriteBoundary, for messages.
+    pub(crate) exempt_field: &'a str,
+}
+
+/// The bypasses that are available to one subject.
+#[derive(Default)]
+struct SubjectBypasses {
+    descriptions: Vec<String>,
+    /// Whether a former owner can use one of them.
+    by_writer: bool,
+}
+
+impl BypassAudit<'_> {
+    /// Returns the bypasses and informational notes. `applies_to_owner` selects the permissions that are also
+    /// a bypass for the owners' own account.
+    pub(crate) fn evaluate(
+        &self,
+        permissions: &BypassPermissions<'_>,
+        applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
+    ) -> (Vec<Bypass>, Vec<String>) {
+        let Self { rbac, context, claim, exempt, exempt_field } = *self;
+        let mut bypasses = Vec::new();
+        let mut exempted = Vec::new();
+        let mut cluster_wide = Vec::new();
+        for (subject, SubjectBypasses { descriptions, by_writer }) in
+            self.by_subject(permissions, applies_to_owner)
+        {
+            if exempt.iter().any(|exemption| is_named(exemption, subject)) {
+                exempted.push(subject.to_string());
+                continue;
+            }
+            // Even a well-known privileged subject is a bypass if an owner can run as it.
+            if is_expected_admin(rbac, context, subject) && !by_writer {
+                continue;
+            }
+            let is_listed = context.cluster_exemptions.iter().any(|exemption| is_named(exemption, subject));
+            let chart_hint = match (may_be_worker(rbac, context, claim, subject), is_listed) {
+                (false, true) => {
+                    cluster_wide.push(subject.to_string());
+                    continue;
+                }
+                (false, false) => ", or in the chart's guard.exemptSubjects",
+                (true, true) => " (guard.exemptSubjects does not apply to a possible worker of this lock)",
+                (true, false) => "",
+            };
+            let (listed, omitted) = descriptions.split_at(descriptions.len().min(MAX_LISTED));
+            let text = format!(
+                "{subject}{} may {}{}: revoke that permission, or list the subject in {exempt_field} with \
+                 a reason{chart_hint}",
+                if by_writer { ", which the lock's owners run as," } else { "" },
+                listed.join(", and "),
+                and_more(omitted.len())
+            );
+            bypasses.push(Bypass { by_writer, text });
+        }
+        // List the bypasses available to owners first.
+        bypasses.sort_by_key(|bypass| !bypass.by_writer);
+        (bypasses, notes(rbac, &exempted, &cluster_wide))
+    }
+
+    fn by_subject<'p>(
+        &'p self,
+        permissions: &'p BypassPermissions<'p>,
+        applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
+    ) -> BTreeMap<&'p Subject, SubjectBypasses> {
+        let GuardContext { owner, pod_namespace, .. } = self.context;
+        let mut findings = BTreeMap::<_, SubjectBypasses>::new();
+        for (description, permission) in &permissions.0 {
+            for (subject, source) in self.rbac.subjects_with(permission) {
+                let is_owner = owner.as_ref().is_some_and(|name| subject.covers(pod_namespace, name));
+                let by_writer = is_owner && applies_to_owner(permission);
+                // A group that includes the owners' account has other members, so it always counts.
+                if is_owner && !by_writer && matches!(subject, Subject::User(_)) {
+                    continue;
+                }
+                let finding = findings.entry(subject).or_default();
+                finding.by_writer |= by_writer;
+                let text = format!("{description} ({source})");
+                if !finding.descriptions.contains(&text) {
+                    finding.descriptions.push(text);
+                }
+            }
+        }
+        findings
+    }
+}
+
+/// Whether a worker of the lock could run as this subject. Former and future owners count, so the current
+/// owner's account is not enough.
+fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject: &Subject) -> bool {
+    let accounts = subject.accounts();
+    if accounts
+        .is_some_and(|(namespace, _)| namespace.is_none_or(|namespace| namespace == context.pod_namespace))
+    {
+        return true;
+    }
+    match (claim, accounts) {
+        (ClaimKind::PodIdentity, _) => false,
+        // Any client can present a claim, so only an account that may not write the targets is ruled out.
+        (ClaimKind::Annotation, Some((Some(namespace), Some(name)))) => {
+            context.targets.iter().any(|(group, resource)| {
+                let write = RbacPermission {
+                    verbs: &["create", "update", "patch"],
+                    group,
+                    resource,
+                    namespace: Some(&context.namespace),
+                    name: None,
+                };
+                rbac.subjects_with(&write).any(|(writer, _)| writer.covers(namespace, name))
+            })
+        }
+        // RBAC does not show which users are in which groups.
+        (ClaimKind::Annotation, _) => true,
+    }
+}
+
+fn notes(rbac: &Rbac, exempted: &[String], cluster_wide: &[String]) -> Vec<String> {
+    let mut notes = Vec::new();
+    if !cluster_wide.is_empty() {
+        notes.push(format!("exempt by the chart's guard.exemptSubjects: {}", cluster_wide.join(", ")));
+    }
+    let list = |subjects: &mut dyn Iterator<Item = String>| subjects.collect::<Vec<_>>().join(", ");
+    let admins = list(&mut rbac.admins.iter().map(ToString::to_string));
+    if !admins.is_empty() {
+        notes.push(format!("{admins}: full access through the cluster-admin binding"));
+    }
+    if !exempted.is_empty() {
+        notes.push(format!("exempt subjects that can bypass the guard: {}", exempted.join(", ")));
+    }
+    notes
+}
+
+fn is_named(exemption: &SubjectExemption, subject: &Subject) -> bool {
+    match subject {
+        Subject::User(name) => exemption.user.as_ref() == Some(name),
+        Subject::Group(name) => exemption.group.as_ref() == Some(name),
+    }
+}
+
+/// Whether a subject is expected to be fully privileged, and so is not a finding.
+fn is_expected_admin(rbac: &Rbac, context: &GuardContext, subject: &Subject) -> bool {
+    let is_cluster_component = match subject {
+        // A bootstrap token lets its holder become a node.
+        Subject::Group(name) => {
+            matches!(name.as_str(), "system:masters" | default_exemptions::NODES)
+                || name.starts_with("system:bootstrappers")
+        }
+        Subject::User(name) => {
+            matches!(
+                name.as_str(),
+                "system:kube-controller-manager" | "system:kube-scheduler" | "system:apiserver"
+            ) || context.operators.contains(name)
+        }
+    };
+    is_cluster_component || rbac.admins.contains(subject) || rbac.built_in_controllers.contains(subject)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{
+            permissions::{OwnerObject, POD_UID, RBAC_GROUP},
+            rbac::from_manifests,
+        },
+        *,
+    };
+    use crate::verdict::rbac::ADMISSION_GROUP;
+    use serde_json::{Value, json};
+
+    const OPERATOR: &str = "system:serviceaccount:fencedlock:fencedlock";
+
+    fn context() -> GuardContext {
+        GuardContext {
+            operators: vec![OPERATOR.into()],
+            exempt: vec![
+                "system:serviceaccount:kube-system:generic-garbage-collector".into(),
+                "deployer".into(),
+            ],
+            policies: vec![("validatingadmissionpolicybindings".into(), "fencedlock-guard".into())],
+            namespace: "shop".into(),
+            pod_namespace: "shop".into(),
+            targets: vec![(String::new(), "configmaps".into())],
+            cluster_exemptions: Vec::new(),
+            owner: Some("worker".into()),
+            crd_names: vec!["widgets.example.com".into()],
+            owners: vec![OwnerObject {
+                group: "apps".into(),
+                plural: "deployments".into(),
+                name: "web".into(),
+                is_namespaced: true,
+            }],
+            has_fence_record: true,
+            has_scale_target: true,
+        }
+    }
+
+    /// A cluster in which one subject has one rule, in a namespace or everywhere.
+    fn rbac_with(namespace: Option<&str>, rule: &Value, subject: &Value) -> Rbac {
+        let kind = if namespace.is_some() { "Role" } else { "ClusterRole" };
+        from_manifests(&[
+            json!({"kind": kind, "metadata": {"name": "r", "namespace": namespace}, "rules": [rule]}),
+            json!({"kind": format!("{kind}Binding"), "metadata": {"name": "b", "namespace": namespace},
+                "subjects": [subject],
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": "r"}}),
+        ])
+    }
+
+    fn policy_rule(verb: &str, group: &str, resource: &str, name: Option<&str>) -> Value {
+        json!({"verbs": [verb], "apiGroups": [group], "resources": [resource],
+            "resourceNames": name.map(|name| vec![name])})
+    }
+
+    const POLICY_BINDINGS: &str = "validatingadmissionpolicybindings";
+    const CRD_GROUP: &str = "apiextensions.k8s.io";
+
+    /// Cluster-wide rules, each with a part of its finding.
+    fn cluster_bypasses() -> Vec<(Value, &'static str)> {
+        vec![
+            (
+                policy_rule("patch", ADMISSION_GROUP, POLICY_BINDINGS, Some("fencedlock-guard")),
+                "change validatingadmissionpolicybindings",
+            ),
+            (
+                policy_rule("deletecollection", ADMISSION_GROUP, POLICY_BINDINGS, None),
+                "change validatingadmissionpolicybindings",
+            ),
+            (policy_rule("bind", RBAC_GROUP, "clusterroles", None), "grant itself any permission"),
+            (policy_rule("impersonate", "", "groups", None), "impersonate system:masters"),
+            (policy_rule("impersonate", "", "users", Some("deployer")), "impersonate an exempt user"),
+            (
+                policy_rule(
+                    "approve",
+                    "certificates.k8s.io",
+                    "signers",
+                    Some("kubernetes.io/kube-apiserver-client"),
+                ),
+                "sign certificates",
+            ),
+            (policy_rule("impersonate", "", "users", Some(OPERATOR)), "impersonate the operator"),
+            (policy_rule("impersonate", "authentication.k8s.io", POD_UID[0], None), "impersonate any pod"),
+            (
+                policy_rule("impersonate:user-info", "authentication.k8s.io", POD_UID[1], None),
+                "impersonate any pod",
+            ),
+            (
+                policy_rule(
+                    "approve",
+                    "certificates.k8s.io",
+                    "signers",
+                    Some("kubernetes.io/kube-apiserver-client-kubelet"),
+                ),
+                "act as a node",
+            ),
+            (
+                policy_rule("create", "certificates.k8s.io", "certificatesigningrequests/nodeclient", None),
+                "act as a node",
+            ),
+            (policy_rule("impersonate", "", "groups", Some("system:nodes")), "act as a node"),
+            (
+                policy_rule("impersonate:arbitrary-node", "authentication.k8s.io", "nodes", Some("node-1")),
+                "act as a node",
+            ),
+            (
+                policy_rule("impersonate:associated-node", "authentication.k8s.io", "nodes", None),
+                "act as a node",
+            ),
+            (policy_rule("get", "", "nodes/proxy", None), "through its kubelet"),
+            (
+                policy_rule("delete", CRD_GROUP, "customresourcedefinitions", Some("widgets.example.com")),
+                "delete the CRD",
+            ),
+            (policy_rule("delete", "", "namespaces", Some("shop")), "delete the namespace shop"),
+            (
+                policy_rule("patch", "", "namespaces", Some("shop")),
+                "remove the label fencedlock.dev/named from the namespace shop",
+            ),
+            (policy_rule("delete", "apps", "deployments", None), "which owns a target and carries no fence"),
+        ]
+    }
+
+    /// Rules in a namespace, each with a part of its finding.
+    fn namespaced_bypasses() -> Vec<(&'static str, Value, &'static str)> {
+        vec![
+            (
+                "fencedlock",
+                policy_rule("impersonate", "", "serviceaccounts", Some("fencedlock")),
+                "impersonate the operator",
+            ),
+            (
+                "fencedlock",
+                policy_rule("create", "", "serviceaccounts/token", Some("fencedlock")),
+                "request tokens for the operator",
+            ),
+            ("fencedlock", policy_rule("create", "", "pods", None), "run pods as the operator"),
+            ("fencedlock", policy_rule("patch", "apps", "deployments", None), "run pods as the operator"),
+            (
+                "fencedlock",
+                policy_rule("create", "", "secrets", None),
+                "create a token Secret for the operator",
+            ),
+            (
+                "fencedlock",
+                policy_rule("create", "", "pods/exec", None),
+                "run commands in the pods of the operator",
+            ),
+            ("kube-system", policy_rule("create", "", "pods", None), "run pods as an exempt user"),
+            (
+                "fencedlock",
+                policy_rule("bind", RBAC_GROUP, "clusterroles", None),
+                "grant itself any permission",
+            ),
+            ("shop", policy_rule("escalate", RBAC_GROUP, "roles", None), "grant itself any permission"),
+            ("shop", policy_rule("delete", "", "namespaces", None), "delete the namespace shop"),
+            ("shop", policy_rule("update", "", "namespaces/finalize", None), "remove the label"),
+            (
+                "shop",
+                policy_rule("create", "", "serviceaccounts/token", None),
+                "request tokens for owners' pods",
+            ),
+            ("shop", policy_rule("get", "", "pods/exec", None), "run commands in owners' pods"),
+            ("shop", policy_rule("create", "", "pods/attach", None), "run commands in owners' pods"),
+            (
+                "shop",
+                policy_rule("patch", "", "pods/ephemeralcontainers", None),
+                "run commands in owners' pods",
+            ),
+            ("shop", policy_rule("deletecollection", "apps", "deployments", None), "which owns a target"),
+            (
+                "shop",
+                policy_rule("patch", "autoscaling", "horizontalpodautoscalers", None),
+                "scale a target through an autoscaler",
+            ),
+        ]
+    }
+
+    /// Each bypass is reported for exactly the permissions that allow it.
+    #[test]
+    fn every_bypass_is_reported() {
+        let cases = cluster_bypasses().into_iter().map(|(rule, expected)| (None, rule, expected));
+        let cases = cases.chain(
+            namespaced_bypasses()
+                .into_iter()
+                .map(|(namespace, rule, expected)| (Some(namespace), rule, expected)),
+        );
+        let developers = json!({"kind": "Group", "name": "devs"});
+        for (namespace, rule, expected) in cases {
+            let (findings, _) =
+                find(&rbac_with(namespace, &rule, &developers), &context(), ClaimKind::PodIdentity, &[]);
+            let [bypass] = findings.as_slice() else { panic!("{rule}: {findings:?}") };
+            assert!(
+                bypass.text.starts_with("Group \"devs\" may ") && bypass.text.contains(expected),
+                "{rule}: {}",
+                bypass.text
+            );
+            assert!(!bypass.by_writer && bypass.text.contains("exemptSubjects"));
+        }
+        let harmless = [
+            (None, policy_rule("update", ADMISSION_GROUP, POLICY_BINDINGS, Some("another"))),
+            (None, policy_rule("get", ADMISSION_GROUP, POLICY_BINDINGS, None)),
+            (None, policy_rule("delete", "", "namespaces", Some("other"))),
+            (None, policy_rule("delete", CRD_GROUP, "customresourcedefinitions", Some("others.example.com"))),
+            (None, policy_rule("impersonate", "", "groups", Some("devs"))),
+            (None, policy_rule("get", "", "nodes", None)),
+            (
+                None,
+                policy_rule(
+                    "create",
+                    "certificates.k8s.io",
+                    "certificatesigningrequests/selfnodeclient",
+                    None,
+                ),
+            ),
+            (Some("shop"), json!({"verbs": ["*"], "apiGroups": [""], "resources": ["configmaps", "pods"]})),
+            (Some("shop"), policy_rule("delete", "apps", "deployments", Some("other"))),
+            (Some("elsewhere"), json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]})),
+        ];
+        for (namespace, rule) in harmless {
+            assert_eq!(
+                find(&rbac_with(namespace, &rule, &developers), &context(), ClaimKind::PodIdentity, &[]).0,
+                [],
+                "{rule}"
+            );
+        }
+    }
+
+    /// A bypass available to an owner is a violation. Known administrators and exempt subjects are
+    /// informational.
+    #[test]
+    fn severity_depends_on_the_subject() {
+        let everything = json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]});
+        let account =
+            |namespace, name| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
+        let user = |name: &str| json!({"kind": "User", "name": name});
+        let group = |name: &str| json!({"kind": "Group", "name": name});
+        for (subject, expected) in [
+            (account("shop", "worker"), Some(true)),
+            (group("system:serviceaccounts:shop"), Some(true)),
+            (group("system:authenticated"), Some(true)),
+            (account("shop", "other"), Some(false)),
+            (group("system:serviceaccounts:other"), Some(false)),
+            (user("alice"), Some(false)),
+            (group("system:masters"), None),
+            (user("system:kube-controller-manager"), None),
+            (group("system:bootstrappers:kubeadm:default-node-token"), None),
+            (account("fencedlock", "fencedlock"), None),
+        ] {
+            let (findings, _) =
+                find(&rbac_with(None, &everything, &subject), &context(), ClaimKind::PodIdentity, &[]);
+            assert_eq!(findings.first().map(|bypass| bypass.by_writer), expected, "{subject}: {findings:?}");
+        }
+        let exempt: Vec<SubjectExemption> = serde_json::from_value(
+            json!([{"group": "devs", "reason": "r"}, {"user": "alice", "reason": "r"}]),
+        )
+        .unwrap();
+        for (subject, is_exempt) in [(group("devs"), true), (user("devs"), false), (user("alice"), true)] {
+            let (findings, notes) =
+                find(&rbac_with(None, &everything, &subject), &context(), ClaimKind::PodIdentity, &exempt);
+            assert_eq!((findings.is_empty(), notes.len() == 1), (is_exempt, is_exempt), "{subject}");
+        }
+    }
+
+    /// Annotation claims do not identify owners by pod, so exec into a pod is not a bypass.
+    #[test]
+    fn pod_access_is_a_bypass_only_with_pod_identity() {
+        let exec = rbac_with(
+            Some("shop"),
+            &policy_rule("create", "", "pods/exec", None),
+            &json!({"kind": "User", "name": "alice"}),
+        );
+        assert_eq!(find(&exec, &context(), ClaimKind::PodIdentity, &[]).0.len(), 1);
+        assert_eq!(find(&exec, &context(), ClaimKind::Annotation, &[]).0, []);
+    }
+}

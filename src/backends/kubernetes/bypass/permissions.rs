@@ -1,0 +1,243 @@
+//! Lists the permissions that bypass a guard: changing the policies, acting as the operator or an owner, or
+//! deleting objects indirectly. No I/O.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    api::{ClaimKind, SubjectExemption, subject::parse_service_account},
+    backends::kubernetes::{default_exemptions, stamp::RECORD_LABEL},
+    verdict::rbac::{ADMISSION_GROUP, IMPERSONATION, REQUEST_TOKEN, RbacPermission},
+};
+
+/// The accounts, namespaces and objects that a boundary's guard depends on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GuardContext {
+    /// The users that the policies allow to move fences.
+    pub(crate) operators: Vec<String>,
+    /// Users that may write or delete regardless of the lock's owner.
+    pub(crate) exempt: Vec<String>,
+    /// The policies and their bindings, as plural and name.
+    pub(crate) policies: Vec<(String, String)>,
+    /// The namespace of the targets.
+    pub(crate) namespace: String,
+    /// The namespace of the owners' pods.
+    pub(crate) pod_namespace: String,
+    /// The resources of the targets, as group and plural.
+    pub(crate) targets: Vec<(String, String)>,
+    /// The subjects that the administrator exempted for the whole cluster.
+    pub(crate) cluster_exemptions: Vec<SubjectExemption>,
+    /// The ServiceAccount of the owner's pod, in that namespace, when it is known.
+    pub(crate) owner: Option<String>,
+    /// The CRDs of guarded custom resources.
+    pub(crate) crd_names: Vec<String>,
+    /// Unfenced objects that own targets. Deleting one cascades to its targets.
+    pub(crate) owners: Vec<OwnerObject>,
+    /// Whether a namespace label enables the fence record for named targets.
+    pub(crate) has_fence_record: bool,
+    /// Whether a recorded target has `/scale`, which the cluster's autoscaler may write.
+    pub(crate) has_scale_target: bool,
+}
+
+impl GuardContext {
+    /// The users that the guard admits besides the owner.
+    fn accounts(&self) -> impl Iterator<Item = &str> {
+        self.operators.iter().chain(&self.exempt).map(String::as_str)
+    }
+
+    /// The namespaces whose RoleBindings could grant a bypass.
+    pub(crate) fn namespaces(&self) -> BTreeSet<&str> {
+        let accounts = self.accounts().filter_map(|user| Some(parse_service_account(user)?.0));
+        accounts.chain([self.namespace.as_str(), self.pod_namespace.as_str()]).collect()
+    }
+}
+
+/// An object whose deletion cascades to a target.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct OwnerObject {
+    pub(crate) group: String,
+    pub(crate) plural: String,
+    pub(crate) name: String,
+    pub(crate) is_namespaced: bool,
+}
+
+pub(crate) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
+/// The verbs that modify or remove an existing object.
+pub(crate) const CHANGE: &[&str] = &["update", "patch", "delete"];
+const WRITE: &[&str] = &["create", "update", "patch"];
+/// Kinds whose objects run pods with a ServiceAccount of their namespace.
+const WORKLOADS: [(&str, &str); 9] = [
+    ("", "pods"),
+    ("", "replicationcontrollers"),
+    ("apps", "deployments"),
+    ("apps", "replicasets"),
+    ("apps", "statefulsets"),
+    ("apps", "daemonsets"),
+    ("batch", "jobs"),
+    ("batch", "cronjobs"),
+    ("", "secrets"),
+];
+/// The subresources and verbs that run commands in an existing pod.
+const POD_ACCESS: [(&str, &[&str]); 3] = [
+    ("pods/exec", &["create", "get"]),
+    ("pods/attach", &["create", "get"]),
+    ("pods/ephemeralcontainers", &["update", "patch"]),
+];
+/// The signer of client certificates for any user, and the wildcard that covers it.
+const SIGNERS: [&str; 2] = ["kubernetes.io/kube-apiserver-client", "kubernetes.io/*"];
+/// The resources for impersonating a pod UID. With constrained impersonation, the wildcard alone is
+/// sufficient.
+pub(super) const POD_UID: [&str; 2] = ["userextras/authentication.kubernetes.io/pod-uid", "userextras/*"];
+/// Permissions that let a subject act as a node, as verbs, group, resource and name. A node can obtain tokens
+/// for any of its pods, including an owner's or the operator's.
+const NODE_IMPERSONATION: [(&[&str], &str, &str, Option<&str>); 5] = [
+    (&["approve"], "certificates.k8s.io", "signers", Some("kubernetes.io/kube-apiserver-client-kubelet")),
+    // Such requests are approved by the cluster itself.
+    (&["create"], "certificates.k8s.io", "certificatesigningrequests/nodeclient", None),
+    // The user's name, `system:node:…`, may be allowed by another binding.
+    (&["impersonate"], "", "groups", Some(default_exemptions::NODES)),
+    // Since Kubernetes 1.36; these include the group. The second verb applies to ServiceAccounts with a pod
+    // on the node.
+    (&["impersonate:arbitrary-node"], "authentication.k8s.io", "nodes", None),
+    (&["impersonate:associated-node"], "authentication.k8s.io", "nodes", None),
+];
+
+/// The permissions that allow a bypass, each with a description that follows "may".
+pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'a>)>);
+
+impl<'a> BypassPermissions<'a> {
+    /// The permissions that bypass any guard that consists of admission policies.
+    pub(crate) fn for_policies(context: &'a GuardContext, claim: ClaimKind) -> Self {
+        let pod_namespace = (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
+        let mut all = Self(Vec::new());
+        for (plural, name) in &context.policies {
+            let change = RbacPermission::new(CHANGE, ADMISSION_GROUP, plural).named(name);
+            all.add_deletion(format!("change {plural} {name:?}"), change);
+        }
+        for resource in ["clusterroles", "roles"] {
+            let namespaces = context.accounts().filter_map(|user| Some(parse_service_account(user)?.0));
+            for namespace in namespaces.chain(pod_namespace).map(Some).chain([None]) {
+                let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
+                all.add(
+                    "grant itself any permission (escalate, bind)",
+                    RbacPermission { namespace, ..escalate },
+                );
+            }
+        }
+        all.add_cluster_identities();
+        // Kubelets are covered by the permissions to act as a node.
+        for user in context.accounts().filter(|user| *user != default_exemptions::NODES) {
+            let is_operator = context.operators.iter().any(|operator| operator == user);
+            all.add_identity(user, if is_operator { "the operator" } else { "an exempt user" });
+        }
+        let proxy = RbacPermission::new(&["create", "get"], "", "nodes/proxy");
+        all.add("run commands in any pod through its kubelet (nodes/proxy)", proxy);
+        if let Some(namespace) = pod_namespace {
+            all.add_owner_identity(namespace);
+        }
+        all
+    }
+
+    pub(crate) fn add(&mut self, description: impl Into<String>, permission: RbacPermission<'a>) {
+        self.0.push((description.into(), permission));
+    }
+
+    /// Adds a permission that deletes one object, and `deletecollection`, which needs no name.
+    pub(crate) fn add_deletion(&mut self, description: String, permission: RbacPermission<'a>) {
+        self.add(&description, permission);
+        self.add(description, RbacPermission { verbs: &["deletecollection"], ..permission.named("") });
+    }
+
+    pub(crate) fn add_namespace_deletion(&mut self, namespace: &'a str) {
+        // Requests for a Namespace are authorized within that namespace, so a RoleBinding is sufficient.
+        let delete = RbacPermission::new(&["delete"], "", "namespaces").within(namespace).named(namespace);
+        self.add(format!("delete the namespace {namespace}"), delete);
+    }
+
+    /// Adds the permissions to act as a node or a cluster administrator.
+    fn add_cluster_identities(&mut self) {
+        for signer in SIGNERS {
+            let approve = RbacPermission::new(&["approve"], "certificates.k8s.io", "signers");
+            self.add("sign certificates for any user (approve)", approve.named(signer));
+        }
+        for (verbs, group, resource, name) in NODE_IMPERSONATION {
+            let description = format!(
+                "act as a node, which can request tokens for its pods ({} {resource})",
+                verbs.join(", ")
+            );
+            self.add(description, RbacPermission { verbs, group, resource, namespace: None, name });
+        }
+        for group in IMPERSONATION {
+            let impersonate = RbacPermission::new(&["impersonate"], group, "groups");
+            self.add("impersonate system:masters", impersonate.named("system:masters"));
+        }
+    }
+
+    /// Adds the permissions to act as `user`, which messages call `actor`.
+    fn add_identity(&mut self, user: &'a str, actor: &str) {
+        for group in IMPERSONATION {
+            let impersonate = RbacPermission::new(&["impersonate"], group, "users");
+            self.add(format!("impersonate {actor}"), impersonate.named(user));
+        }
+        let Some((namespace, name)) = parse_service_account(user) else { return };
+        for group in IMPERSONATION {
+            let impersonate = RbacPermission::new(&["impersonate"], group, "serviceaccounts");
+            self.add(format!("impersonate {actor}"), impersonate.within(namespace).named(name));
+        }
+        self.add(format!("request tokens for {actor}"), REQUEST_TOKEN.within(namespace).named(name));
+        self.add_pod_access(&format!("the pods of {actor}"), namespace);
+        for (group, plural) in WORKLOADS {
+            let action = if plural == "secrets" { "create a token Secret for" } else { "run pods as" };
+            let write = RbacPermission::new(WRITE, group, plural).within(namespace);
+            self.add(format!("{action} {actor} ({plural} in {namespace})"), write);
+        }
+    }
+
+    /// Adds the permissions to act as an owner's pod.
+    fn add_owner_identity(&mut self, namespace: &'a str) {
+        for extra in POD_UID {
+            let impersonate = RbacPermission::new(&["impersonate"], "authentication.k8s.io", extra);
+            self.add("impersonate any pod", impersonate);
+        }
+        let description = format!("request tokens for owners' pods (serviceaccounts/token in {namespace})");
+        self.add(description, REQUEST_TOKEN.within(namespace));
+        self.add_pod_access("owners' pods", namespace);
+    }
+
+    fn add_pod_access(&mut self, pods: &str, namespace: &'a str) {
+        for (resource, verbs) in POD_ACCESS {
+            let access = RbacPermission::new(verbs, "", resource).within(namespace);
+            self.add(format!("run commands in {pods} ({resource} in {namespace})"), access);
+        }
+    }
+
+    /// Adds the permissions that change or delete a guarded object without writing to it.
+    pub(super) fn add_indirect_writes(&mut self, context: &'a GuardContext) {
+        let namespace = context.namespace.as_str();
+        for name in &context.crd_names {
+            let delete =
+                RbacPermission::new(&["delete"], "apiextensions.k8s.io", "customresourcedefinitions");
+            self.add_deletion(format!("delete the CRD {name:?} and all its objects"), delete.named(name));
+        }
+        self.add_namespace_deletion(namespace);
+        if context.has_fence_record {
+            let description = format!("remove the label {RECORD_LABEL} from the namespace {namespace}");
+            for resource in ["namespaces", "namespaces/status", "namespaces/finalize"] {
+                let update = RbacPermission::new(&["update", "patch"], "", resource);
+                self.add(&description, update.within(namespace).named(namespace));
+            }
+        }
+        if context.has_scale_target {
+            self.add(
+                format!("scale a target through an autoscaler (horizontalpodautoscalers in {namespace})"),
+                RbacPermission::new(WRITE, "autoscaling", "horizontalpodautoscalers").within(namespace),
+            );
+        }
+        for OwnerObject { group, plural, name, is_namespaced } in &context.owners {
+            let delete = RbacPermission::new(&["delete"], group, plural).named(name);
+            self.add_deletion(
+                format!("delete {plural} {name:?}, which owns a target and carries no fence"),
+                RbacPermission { namespace: is_namespaced.then_some(namespace), ..delete },
+            );
+        }
+    }
+}

@@ -1,0 +1,538 @@
+//! Examines a Kubernetes boundary: its policies, targets, probes and bypasses. [`crate::boundary::proof`]
+//! evaluates the results.
+
+use std::collections::BTreeSet;
+
+use kube::api::{Patch, PatchParams};
+use serde_json::json;
+
+use super::{
+    activate::stamp_object,
+    api_servers::{ApiServerClients, OperatorIdentity},
+    backend::Kubernetes,
+    bypass::{self, gather, permissions::GuardContext, rbac},
+    canary,
+    default_exemptions::{all_default_exemptions, default_exemptions},
+    named_targets::{NamedTargetRecord, RecordData},
+    policies,
+    rbac_watch::RbacCheck,
+    stamp::{self, ExemptUsers, ObjectFence, Stamp, StampError, fence, is_ahead},
+    targets::{self, ResolvedTarget, ResolvedTargets},
+};
+use crate::{
+    api::{
+        ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch, subject::parse_service_account,
+    },
+    apiserver,
+    boundary::{
+        backend::ExamineRequest,
+        error::BackendError,
+        proof::{
+            Bypass, ClaimForm, Examination, GuardScope, NamedLimit, OtherGuard, Outcome, Probe, ProbeFailure,
+            ProbeResults, Profile, run,
+        },
+    },
+    verdict::rbac::RbacPermission,
+};
+
+/// The message shown instead of a refusal count. API servers count refusals only across all boundaries.
+const NOT_COUNTED: &str = "NotCounted: the API servers warn each client that would be refused, record the \
+    request in their audit logs, and count it across all boundaries in \
+    apiserver_validating_admission_policy_check_total";
+/// The maximum number of dry runs per entry of `spec.kubernetes.targets` in one examination. Each kind may be
+/// served by another server.
+const MAX_DRY_RUNS: usize = 16;
+
+/// Returns the targets' combined fence, and a message if one is forged. `expected` is the owner's fence, if
+/// any, and is returned when there are no targets.
+fn combined_fence(
+    fences: &[Option<ObjectFence>],
+    expected: Option<&ObjectFence>,
+) -> (Option<ObjectFence>, Option<String>) {
+    let Some(lowest) = fences.iter().min() else { return (expected.cloned(), None) };
+    let Some(expected) = expected else { return (lowest.clone(), None) };
+    let ahead: Vec<_> = fences.iter().flatten().filter(|stored| is_ahead(stored, expected)).collect();
+    if ahead.is_empty() {
+        return (lowest.clone(), None);
+    }
+    // A later epoch may belong to a grant not yet seen here, so it counts neither as forged nor as the
+    // owner's.
+    let same = ahead.into_iter().find(|stored| stored.epoch == expected.epoch);
+    let forged = same.map(|stored| {
+        format!(
+            "a fence has epoch {}, holder {:?}, pod uid {:?}, which matches no grant: have the owner \
+             reacquire the lock, so that every fence moves above it",
+            stored.epoch, stored.holder, stored.uid
+        )
+    });
+    (None, forged)
+}
+
+/// Whether the operators have each permission that fencing the targets requires.
+fn operator_access(rbac: &rbac::Rbac, context: &GuardContext) -> Vec<bool> {
+    let mut access = Vec::new();
+    for (namespace, name) in context.operators.iter().filter_map(|user| parse_service_account(user)) {
+        for (group, resource) in &context.targets {
+            access.extend([["get"], ["list"], ["patch"]].iter().map(|verb| {
+                let permission = RbacPermission::new(verb, group, resource).within(&context.namespace);
+                rbac.subjects_with(&permission).any(|(subject, _)| subject.covers(namespace, name))
+            }));
+        }
+    }
+    access
+}
+
+/// The state of the fences on the targets and in the record of named targets.
+struct TargetFences {
+    lowest: Option<ObjectFence>,
+    /// Describes a target that belongs to another boundary.
+    conflict: Option<String>,
+    /// Describes each stamp that is forged or differs from the spec.
+    differences: Vec<String>,
+    /// Whether the boundary uses the record.
+    is_recorded: bool,
+    is_record_stale: bool,
+    /// Whether the record covers every target, and so fences their creation.
+    all_named: bool,
+    other_guards: Vec<OtherGuard>,
+}
+
+impl TargetFences {
+    /// Reports the differences as evidence of a bypass.
+    fn tampering(&self) -> Option<Bypass> {
+        let (first, others) = self.differences.split_first()?;
+        let text = format!(
+            "a write bypassed the guard and changed the fence of a target: {first}{}. The operator will \
+             repair it. Find the client that wrote it while the guard was not in effect",
+            crate::util::text::and_more(others.len())
+        );
+        Some(Bypass { by_writer: false, text })
+    }
+
+    /// Checks that every API server refuses the creation of a named target.
+    async fn probe_creation(&self, record: &NamedTargetRecord<'_>, servers: &ApiServerClients) -> Outcome {
+        let reason = match &self.lowest {
+            Some(_) if self.is_record_stale => {
+                "the record of named targets is missing or was changed: the operator will rewrite it"
+            }
+            Some(fence) => return record.wait_until_enforced(&servers.clients, fence).await,
+            None => {
+                "no epoch is active here yet, so creation could not be tested: the operator tests it with \
+                 the first epoch"
+            }
+        };
+        Outcome::Inconclusive(reason.to_owned())
+    }
+}
+
+impl Kubernetes {
+    const fn profile(&self) -> Profile {
+        let (writes, claim) = match self.spec.claim {
+            ClaimKind::PodIdentity => (WritesPerEpoch::Many, ClaimForm::Identity),
+            ClaimKind::Annotation => (WritesPerEpoch::Sequenced, ClaimForm::Text),
+        };
+        let contract = match self.spec.reacquire {
+            Reacquire::NewProcess => Contract::AfterActivation,
+            Reacquire::Allow => Contract::AfterAcceptance,
+        };
+        Profile {
+            contract,
+            writes,
+            claim,
+            names_holder: true,
+            stays_on_connection: false,
+            judges: GuardScope::WhatIsThere,
+        }
+    }
+
+    /// Returns the findings, and the errors of the checks that failed to run.
+    pub(super) async fn run_examination(
+        &self,
+        request: &ExamineRequest,
+    ) -> Result<(Examination, Vec<BackendError>), BackendError> {
+        let identity = self.identity().await?;
+        let policies = policies::inspect(&self.client, &identity.user).await?;
+        let ResolvedTargets { resolved, uninstalled } = self.upgraded_targets().await?;
+        let defaults = all_default_exemptions(&resolved);
+        let record = self.fence_record(&resolved, &defaults);
+        let fences = self.inspect_fences(&resolved, &record, policies.has_named_policy, request).await?;
+        let mut examination = self.describe_guard(&resolved, &policies, &fences, request);
+        let mut errors = Vec::from_iter(uninstalled);
+        if self.mode == GuardMode::Observe || policies.problem.is_some() || fences.conflict.is_some() {
+            return Ok((examination, errors));
+        }
+
+        if fences.all_named {
+            examination.profile.judges = GuardScope::WhatIsNamed;
+        }
+        // Kept when a later step fails: a failed probe still counts, and so do the profile's limits.
+        let answers = examination.answers.insert(ProbeResults::default());
+        match self.shared.servers.connect(&self.client).await {
+            Ok(servers) => {
+                examination.notes.extend(servers.note.map(str::to_owned));
+                errors.extend(self.probe(&identity, &resolved, &servers, answers).await.err());
+                if fences.is_recorded {
+                    answers.add(Probe::RecreatedRefused, fences.probe_creation(&record, &servers).await);
+                }
+            }
+            Err(error) => errors.push(error),
+        }
+
+        // Differences are expected while a spec change is being applied.
+        examination.bypasses.extend(fences.tampering().filter(|_| request.is_activated));
+        match self.find_bypasses(&resolved, &policies.operators, &fences, request).await {
+            Ok((bypasses, notes)) => {
+                examination.bypasses.extend(bypasses);
+                examination.notes.extend(notes);
+            }
+            Err(error) => errors.push(error),
+        }
+        Ok((examination, errors))
+    }
+
+    /// Resolves the targets, after upgrading the stamps of earlier versions.
+    async fn upgraded_targets(&self) -> Result<ResolvedTargets, BackendError> {
+        let targets = self.targets().await?;
+        if self.add_missing_exemptions(&targets.resolved).await? { self.targets().await } else { Ok(targets) }
+    }
+
+    /// Compares the stamps and the record with the spec and the lock's owner.
+    async fn inspect_fences(
+        &self,
+        resolved: &[ResolvedTarget],
+        record: &NamedTargetRecord<'_>,
+        has_named_policy: bool,
+        request: &ExamineRequest,
+    ) -> Result<TargetFences, BackendError> {
+        let (fences, mut conflict) = match self.fences(resolved) {
+            Ok(fences) => (fences, None),
+            Err(reason) => (Vec::new(), Some(reason)),
+        };
+        let expected = request.owner.as_ref().map(|owner| self.desired_fence(owner));
+        let (mut lowest, forged) = combined_fence(&fences, expected.as_ref().filter(|_| conflict.is_none()));
+        let is_recorded = has_named_policy && self.uses_fence_record().await?;
+        let recorded =
+            if has_named_policy { record.read_and_prune(&self.client).await? } else { RecordData::new() };
+        let recorded = if is_recorded { recorded } else { RecordData::new() };
+        if conflict.is_none() {
+            conflict = record.find_conflict(&self.client, &recorded).await?;
+        }
+        // A selector cannot match an object that does not exist yet, so every target must be named.
+        let all_named = is_recorded && self.spec.targets.iter().all(|target| target.selector.is_none());
+        // Without objects or an owner, the record alone determines which creations are admitted.
+        if lowest.is_none() && all_named && fences.is_empty() && conflict.is_none() {
+            lowest = record.fence(&recorded);
+        }
+        let is_record_stale = match &lowest {
+            Some(fence) if is_recorded && conflict.is_none() => {
+                !record.is_up_to_date(&self.client, &recorded, fence).await?
+            }
+            _ => false,
+        };
+        Ok(TargetFences {
+            lowest,
+            conflict,
+            differences: forged.into_iter().chain(self.stamp_differences(resolved)).collect(),
+            is_recorded,
+            is_record_stale,
+            all_named,
+            other_guards: record.other_guards(&recorded),
+        })
+    }
+
+    /// The findings that need neither probes nor the bypass audit.
+    fn describe_guard(
+        &self,
+        resolved: &[ResolvedTarget],
+        policies: &policies::InstalledPolicies,
+        fences: &TargetFences,
+        request: &ExamineRequest,
+    ) -> Examination {
+        let was_installed = !policies.is_absent || request.is_known;
+        // A target whose stamp differs from the spec is not activated, whatever its epoch.
+        let matches_spec = fences.differences.is_empty() && !fences.is_record_stale;
+        Examination {
+            guard_altered: policies.problem.clone().filter(|_| was_installed),
+            unfinished: policies.problem.clone().filter(|_| !was_installed),
+            shared: fences.conflict.clone(),
+            limits: self.limits(resolved, policies.has_carry_policy, fences.all_named),
+            fence: fences.lowest.as_ref().filter(|_| matches_spec).map(fence),
+            last_refused: Some(NOT_COUNTED.to_owned()),
+            notes: self.notes(resolved, policies),
+            others: fences.other_guards.clone(),
+            ..Examination::begun(self.profile(), format!("policies {}", policies.uids), policies.hash.clone())
+        }
+    }
+
+    /// Finds the guard's bypasses, with related notes.
+    async fn find_bypasses(
+        &self,
+        resolved: &[ResolvedTarget],
+        operators: &[String],
+        fences: &TargetFences,
+        request: &ExamineRequest,
+    ) -> Result<(Vec<Bypass>, Vec<String>), BackendError> {
+        let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.namespace);
+        // The grant names the owner's pod even if no fence does: with `claim: Annotation`, or while a target
+        // is not stamped.
+        let granted = [&request.owner, &request.revoked]
+            .into_iter()
+            .flatten()
+            .find_map(|owner| Some((owner.holder(), owner.pod_uid.as_deref()?)));
+        let owner = granted.or_else(|| {
+            fences
+                .lowest
+                .as_ref()
+                .filter(|fence| !fence.uid.is_empty())
+                .map(|fence| (&*fence.holder, &*fence.uid))
+        });
+        let context = gather::gather(
+            &self.client,
+            &self.namespace,
+            &self.spec,
+            resolved,
+            operators,
+            pod_namespace,
+            owner,
+        )
+        .await?;
+        let context = GuardContext {
+            has_fence_record: fences.is_recorded,
+            has_scale_target: fences.is_recorded && resolved.iter().any(|resolved| resolved.has_scale),
+            ..context
+        };
+        let rbac = rbac::read(&self.client, &self.shared.rbac, &context.namespaces()).await?;
+        let (claim, exempt) = (self.spec.claim, self.spec.exempt_subjects.clone());
+        let found = bypass::evaluate::find(&rbac, &context, claim, &exempt);
+        self.shared.rbac_watch.record(
+            (&self.namespace, &self.name),
+            RbacCheck::Bypasses,
+            &rbac,
+            move |rbac| {
+                let rbac = rbac.within(&context.namespaces());
+                let (bypasses, _) = bypass::evaluate::find(&rbac, &context, claim, &exempt);
+                let texts: Vec<_> = bypasses.into_iter().map(|bypass| bypass.text).collect();
+                (texts, operator_access(&rbac, &context))
+            },
+        );
+        Ok(found)
+    }
+
+    async fn probe(
+        &self,
+        identity: &OperatorIdentity,
+        resolved: &[ResolvedTarget],
+        servers: &ApiServerClients,
+        answers: &mut ProbeResults,
+    ) -> Result<(), BackendError> {
+        let mut canary =
+            canary::ObjectCanary::new(&self.client, identity, &self.namespace, &self.name, &self.spec)?;
+        let run_id = run::id();
+        answers.extend(canary.probe_each_server(&servers.clients, &run_id).await?);
+        if let Some(reason) = &servers.incomplete_reason {
+            answers.add(Probe::StaleRefused, Outcome::Inconclusive(reason.clone()));
+        }
+        answers.extend(run::run(&mut canary, &self.profile(), &run_id).await);
+        canary.remove().await?;
+        self.probe_targets(resolved, &run_id, answers).await
+    }
+
+    /// Dry runs on the real targets: the operator owns none of them, and has to be refused.
+    async fn probe_targets(
+        &self,
+        resolved: &[ResolvedTarget],
+        run_id: &str,
+        answers: &mut ProbeResults,
+    ) -> Result<(), BackendError> {
+        let mut targets = Vec::new();
+        for resolved in resolved {
+            let stamped = resolved.objects.iter().filter(|object| stamp::is_stamped(object));
+            targets.extend(stamped.take(MAX_DRY_RUNS).map(|object| (resolved, object)));
+        }
+        for (resolved, object) in targets {
+            let name = object.name.clone().unwrap_or_default();
+            let change = json!({"metadata": {"annotations": {"fencedlock-probe": run_id}}});
+            let params = PatchParams { dry_run: true, ..PatchParams::default() };
+            let description = format!(
+                "{} {name:?}, dry run: a write by the operator, which is not the owner,",
+                resolved.resource()
+            );
+            let outcome = match resolved
+                .api(&self.client, &self.namespace)
+                .patch_metadata(&name, &params, &Patch::Merge(change))
+                .await
+            {
+                Ok(_) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} would be accepted")),
+                Err(kube::Error::Api(status)) if canary::is_rejection(&status) => Outcome::Passed,
+                Err(kube::Error::Api(status)) if status.code == 404 => continue,
+                Err(ref error @ kube::Error::Api(ref status)) if apiserver::is_missing_permission(status) => {
+                    return Err(targets::access_error(error, "patch", &resolved.resource(), &self.namespace));
+                }
+                Err(error) => Outcome::Inconclusive(format!("{description}: {error}")),
+            };
+            answers.add(Probe::StaleRefused, outcome);
+        }
+        Ok(())
+    }
+
+    fn notes(&self, resolved: &[ResolvedTarget], policies: &policies::InstalledPolicies) -> Vec<String> {
+        let mut notes = Vec::new();
+        let objects: usize = resolved.iter().map(|resolved| resolved.objects.len()).sum();
+        notes.push(format!("{objects} object{}", if objects == 1 { "" } else { "s" }));
+        let missing: Vec<_> = resolved
+            .iter()
+            .flat_map(|resolved| {
+                resolved.missing.iter().map(move |name| format!("{} {name:?}", resolved.resource()))
+            })
+            .collect();
+        if !missing.is_empty() {
+            notes.push(format!(
+                "missing, and fenced when {} created: {}",
+                if missing.len() == 1 { "it is" } else { "they are" },
+                missing.join(", ")
+            ));
+        }
+        for resolved in resolved {
+            let ExemptUsers { object_writers, status } = default_exemptions(resolved);
+            if !object_writers.is_empty() {
+                let status = if status.is_empty() {
+                    String::new()
+                } else {
+                    format!("; status only: {}", status.join(", "))
+                };
+                let description = format!(
+                    "exempt on {}, because they write it for every owner: {}{status}",
+                    resolved.resource(),
+                    object_writers.join(", ")
+                );
+                notes.push(description);
+            }
+        }
+        if let Some(reason) = self.shared.watch_failures.reason(&self.namespace, &self.name) {
+            notes.push(format!(
+                "the operator fences new objects at the next proof.interval, not immediately: {reason}"
+            ));
+        }
+        if !policies.earlier.is_empty() {
+            let names = policies.earlier.join(" and ");
+            notes.push(format!(
+                "{names}: installed by an earlier version of the chart, which refuses some valid requests, \
+                 such as restores: upgrade the chart"
+            ));
+        }
+        if policies.operators.len() > 1 {
+            notes.push(format!("fences may be moved by {}", policies.operators.join(", ")));
+        }
+        notes
+    }
+
+    fn limits(
+        &self,
+        resolved: &[ResolvedTarget],
+        has_carry_policy: bool,
+        all_named: bool,
+    ) -> Vec<NamedLimit> {
+        let mut limits = Vec::new();
+        let scaled: BTreeSet<_> = resolved
+            .iter()
+            .filter(|resolved| resolved.has_scale)
+            .map(|resolved| format!("{}/scale", resolved.resource()))
+            .collect();
+        if !scaled.is_empty() && !all_named {
+            let detail = format!(
+                "{} is a separate subresource without a fence, so any client that may write it can change \
+                 the target unchecked",
+                scaled.into_iter().collect::<Vec<_>>().join(", ")
+            );
+            limits.push(NamedLimit { name: LimitName::ScaleNotFenced, detail });
+        }
+        if !has_carry_policy && self.spec.claim == ClaimKind::PodIdentity {
+            let detail = "the policy fencedlock-carry is missing, so the guard refuses owners that PUT \
+                          objects built from scratch, and kubectl rollout undo: from Kubernetes 1.36 on, \
+                          install the chart with guard.carry=true"
+                .to_owned();
+            limits.push(NamedLimit { name: LimitName::WholeObjectWritersRefused, detail });
+        }
+        limits
+    }
+
+    /// Restamps, for the same owner, objects that an earlier version stamped without some default exemptions.
+    /// Returns whether any changed.
+    async fn add_missing_exemptions(&self, resolved: &[ResolvedTarget]) -> Result<bool, BackendError> {
+        let mut changed = false;
+        for resolved in resolved {
+            let defaults = default_exemptions(resolved);
+            for object in &resolved.objects {
+                let Ok(Some(stored)) = stamp::read(object, &self.name) else { continue };
+                let stamp = |exempt| Stamp::new(&self.name, self.mode, &self.spec, &stored, exempt);
+                let before = stamp::exemptions_on(object, &defaults);
+                if before == defaults || !stamp(&before).is_applied(object) {
+                    continue;
+                }
+                let api = resolved.api(&self.client, &self.namespace);
+                match stamp_object(api, object.clone(), self.name.clone(), stamp(&defaults), stored.clone())
+                    .await
+                {
+                    Ok(is_new) => changed |= is_new,
+                    // The object already has the next owner's fence.
+                    Err(StampError::Ahead(_)) => {}
+                    Err(StampError::Failed(error)) => return Err(error),
+                }
+            }
+        }
+        Ok(changed)
+    }
+
+    /// Describes stamps that differ from the spec, such as an unlisted exemption or another mode.
+    fn stamp_differences(&self, resolved: &[ResolvedTarget]) -> Vec<String> {
+        let mut stamp_differences = Vec::new();
+        for resolved in resolved {
+            for object in &resolved.objects {
+                let Ok(Some(stored)) = stamp::read(object, &self.name) else { continue };
+                let desired =
+                    Stamp::new(&self.name, self.mode, &self.spec, &stored, &default_exemptions(resolved));
+                let differences = desired.differences(object);
+                if !differences.is_empty() {
+                    let name = object.name.as_deref().unwrap_or_default();
+                    stamp_differences.push(format!(
+                        "{} {name:?}: {}",
+                        resolved.resource(),
+                        differences.join(", ")
+                    ));
+                }
+            }
+        }
+        stamp_differences
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::epoch::Epoch;
+
+    #[test]
+    fn combined_fence_is_the_lowest_unless_one_is_ahead() {
+        let stored = |epoch: u64, holder: &str, uid: &str| ObjectFence {
+            epoch: Epoch::new(epoch).unwrap(),
+            holder: holder.into(),
+            uid: uid.into(),
+        };
+        let old = stored(6, "z", "z");
+        let now = stored(7, "a", "a");
+        let zombie = stored(7, "a", "z");
+        let later = stored(9, "z", "z");
+        let at = |fences: &[Option<ObjectFence>]| {
+            let (lowest, forged) = combined_fence(fences, Some(&now));
+            (lowest.map(|stored| stored.epoch.get()), forged.is_some())
+        };
+        let some = |stored: &ObjectFence| Some(stored.clone());
+        assert_eq!(at(&[some(&now), some(&now)]), (Some(7), false));
+        assert_eq!(at(&[some(&now), some(&old)]), (Some(6), false), "an activation is in progress");
+        assert_eq!(at(&[some(&now), None]), (None, false));
+        assert_eq!(at(&[some(&now), some(&later)]), (None, false), "a later epoch is not the owner's");
+        assert_eq!(at(&[some(&now), some(&zombie)]), (None, true), "the same epoch for another pod");
+        assert_eq!(at(&[]), (Some(7), false), "there is nothing to fence");
+        assert_eq!(combined_fence(&[], None), (None, None));
+    }
+}

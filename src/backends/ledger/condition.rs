@@ -1,0 +1,148 @@
+//! Derives a boundary's `Reconciled` condition from the state of its ledger. Pure.
+
+use std::time::Duration;
+
+use super::read::Counts;
+use crate::{
+    api::{
+        Ledger, ShortDuration,
+        conditions::{Finding, Truth, boundary as on_boundary, reason},
+    },
+    util::text::shorten,
+};
+
+/// The default age at which an operation of unknown outcome is reported.
+pub const UNKNOWN_AFTER: Duration = Duration::from_mins(15);
+
+/// The result of the last read of a ledger.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LedgerState {
+    /// The ledger has not been read yet.
+    NotYet,
+    /// The read failed with this error.
+    Unreadable(String),
+    /// The ledger's summary.
+    Counts(Counts),
+}
+
+/// The inputs of the `Reconciled` condition.
+#[derive(Clone, Copy, Debug)]
+pub struct LedgerFacts<'a> {
+    /// `spec.external.ledger`.
+    pub ledger: &'a Ledger,
+    /// The triggers of the enforcing guards that the lock's other boundaries declare on the table and have
+    /// installed.
+    pub guards: &'a [String],
+    /// The result of the last read.
+    pub seen: &'a LedgerState,
+}
+
+/// The age at which an operation of unknown outcome is reported.
+pub fn unknown_after(ledger: &Ledger) -> Duration {
+    ledger.unknown_after.map_or(UNKNOWN_AFTER, ShortDuration::get)
+}
+
+/// Whether one of the lock's enforcing guards is installed on the table.
+pub fn is_fenced(counts: &Counts, guards: &[String]) -> bool {
+    counts.triggers.iter().any(|trigger| guards.contains(trigger))
+}
+
+/// Computes the `Reconciled` condition.
+pub fn reconciled(facts: &LedgerFacts<'_>) -> Finding {
+    let LedgerFacts { ledger, guards, seen } = *facts;
+    let table = format!("{}.{}", ledger.schema, ledger.table);
+    let finding = |truth, reason, text: String| Finding::new(on_boundary::RECONCILED, truth, reason, text);
+    let counts = match seen {
+        LedgerState::NotYet => {
+            return finding(
+                Truth::Unknown,
+                reason::LEDGER_UNREAD,
+                format!("the operator has not read ledger {table} yet"),
+            );
+        }
+        LedgerState::Unreadable(error) => {
+            return finding(
+                Truth::Unknown,
+                reason::LEDGER_UNREAD,
+                format!("the operator cannot read ledger {table}: {error}"),
+            );
+        }
+        LedgerState::Counts(counts) => counts,
+    };
+    if !is_fenced(counts, guards) {
+        let text = format!(
+            "ledger {table} has no enforcing guard of this lock, so a former owner can write to it: list \
+             it in spec.postgres.tables of a WriteBoundary of the lock, mode Enforce, in the ledger's \
+             database"
+        );
+        return finding(Truth::False, reason::LEDGER_NOT_FENCED, text);
+    }
+    let after = ledger.unknown_after.map_or_else(|| "15m".to_owned(), |after| after.to_string());
+    if counts.overdue > 0 {
+        let example = counts
+            .example
+            .as_deref()
+            .map(|item| format!(" (oldest: {:?})", shorten(item, 80)))
+            .unwrap_or_default();
+        let (operations, have) =
+            if counts.overdue == 1 { ("operation", "has") } else { ("operations", "have") };
+        let text = format!(
+            "{} {operations} in ledger {table} {have} had an unknown outcome for longer than \
+             {after}{example}: check with the receiver, and settle them (fencedlock ledger)",
+            counts.overdue
+        );
+        return finding(Truth::False, reason::OUTCOMES_UNKNOWN, text);
+    }
+    if counts.repeated > 0 {
+        let (items, were) = if counts.repeated == 1 { ("work item", "was") } else { ("work items", "were") };
+        let text = format!(
+            "{} {items} in ledger {table} {were} sent more than once and may have taken effect more than \
+             once: check each one with the receiver, correct it, and settle it (fencedlock ledger)",
+            counts.repeated
+        );
+        return finding(Truth::False, reason::SENT_MORE_THAN_ONCE, text);
+    }
+    finding(
+        Truth::True,
+        reason::RECONCILED,
+        format!("no operation in ledger {table} has had an unknown outcome for longer than {after}"),
+    )
+}
+
+// Names from earlier releases.
+#[doc(hidden)]
+pub use self::{LedgerFacts as Facts, LedgerState as Seen, unknown_after as patience};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn ledger_state_determines_the_reconciled_condition() {
+        let ledger: Ledger = serde_json::from_value(
+            json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}}, "schema": "public",
+                "table": "charges"}),
+        )
+        .unwrap();
+        let guards = ["fencedlock_a".to_owned()];
+        let healthy =
+            Counts { triggers: guards.to_vec(), next: Some(Duration::from_secs(1)), ..Counts::default() };
+        let overdue = Counts { overdue: 1, example: Some("invoice-7".into()), ..healthy.clone() };
+        let repeated = Counts { repeated: 2, ..healthy.clone() };
+        let unguarded = Counts { triggers: vec!["fencedlock_b".into()], ..overdue.clone() };
+        let both = Counts { repeated: 1, ..overdue.clone() };
+        for (seen, expected) in [
+            (LedgerState::NotYet, (Truth::Unknown, reason::LEDGER_UNREAD)),
+            (LedgerState::Unreadable("gone".into()), (Truth::Unknown, reason::LEDGER_UNREAD)),
+            (LedgerState::Counts(healthy.clone()), (Truth::True, reason::RECONCILED)),
+            (LedgerState::Counts(overdue.clone()), (Truth::False, reason::OUTCOMES_UNKNOWN)),
+            (LedgerState::Counts(repeated), (Truth::False, reason::SENT_MORE_THAN_ONCE)),
+            (LedgerState::Counts(both), (Truth::False, reason::OUTCOMES_UNKNOWN)),
+            (LedgerState::Counts(unguarded), (Truth::False, reason::LEDGER_NOT_FENCED)),
+        ] {
+            let finding = reconciled(&LedgerFacts { ledger: &ledger, guards: &guards, seen: &seen });
+            assert_eq!((finding.status, finding.reason), expected, "{seen:?}");
+        }
+    }
+}

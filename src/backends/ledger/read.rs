@@ -1,0 +1,215 @@
+//! Administrative access to a ledger: counts for the operator, and listing and manual settlement of
+//! operations for the CLI.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio_postgres::types::ToSql;
+
+use crate::{
+    backends::postgres::{Session, sql_error},
+    boundary::{BackendError, ConnectionSource, Connector},
+    ledger::{LedgerLocation, client::Effect},
+};
+
+/// The summary of a ledger that the operator evaluates.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Operations that were sent and whose outcome is unknown for too long.
+    pub overdue: u64,
+    /// The work item of the oldest overdue operation, for the condition's message.
+    pub example: Option<String>,
+    /// The time until the next unsettled operation becomes overdue.
+    pub next: Option<Duration>,
+    /// Work items that may have taken effect more than once.
+    pub repeated: u64,
+    /// The triggers on the table that are always enabled.
+    pub triggers: Vec<String>,
+}
+
+/// The current state of one operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Operation {
+    /// The work item.
+    pub work_item: String,
+    /// The attempt number, starting at 1.
+    pub attempt: i32,
+    /// `intent`, `sent`, `confirmed`, `failed`, `unknown`, or `reconciled` once it was settled.
+    pub state: String,
+    /// The effect that was established: `happened`, `absent` or `compensated`.
+    pub effect: Option<String>,
+    /// The epoch of the owner that last updated the operation.
+    pub epoch: i64,
+    /// The identity of the owner that last updated the operation.
+    pub holder: String,
+    /// How often it was sent under its key.
+    pub sends: i32,
+    /// When it was sent last.
+    pub sent_at: Option<String>,
+    /// The receiver's response, or the reason why it is unknown.
+    pub answer: Option<String>,
+    /// The user and database role that settled the operation.
+    pub settled_by: Option<String>,
+    /// The reason given for the settlement.
+    pub why: Option<String>,
+    /// Whether it was sent and its outcome is not known.
+    pub unsettled: bool,
+    /// Whether the settlement contradicts the recorded outcome.
+    pub contradicted: bool,
+    /// Whether its work item may have taken effect more than once.
+    pub repeated: bool,
+}
+
+/// A filter for listing operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OperationFilter {
+    /// Operations that need attention: of unknown outcome, sent more than once, or contradicted.
+    Open,
+    /// All operations.
+    All,
+}
+
+/// A session with a ledger's database.
+pub struct Reader {
+    session: Session,
+    location: LedgerLocation,
+}
+
+impl std::fmt::Debug for Reader {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Reader").field("place", &self.location).finish_non_exhaustive()
+    }
+}
+
+/// The maximum number of operations in a listing, so that a ledger of any size can be inspected.
+const MAX_OPERATIONS: i64 = 1_000;
+
+impl Reader {
+    /// Connects to the ledger's database.
+    ///
+    /// # Errors
+    /// When the database cannot be reached or refuses.
+    pub async fn connect(access: &ConnectionSource, location: LedgerLocation) -> Result<Self, BackendError> {
+        Self::connect_with(&access.clone().into(), location).await
+    }
+
+    pub(crate) async fn connect_with(
+        access: &Connector,
+        location: LedgerLocation,
+    ) -> Result<Self, BackendError> {
+        Ok(Self { session: access.connection_config().await?.connect().await?, location })
+    }
+
+    /// Renders a query with the names of this ledger's views.
+    fn render(&self, template: &str, filter: &str) -> String {
+        let operations = self.location.object("_operations");
+        let repeated = self.location.object("_repeated");
+        crate::util::sql::render(
+            template,
+            &[("@operations@", operations.as_str()), ("@repeated@", &repeated), ("@filter@", filter)],
+        )
+    }
+
+    /// Counts overdue and repeated operations. An unknown outcome is overdue after `patience`, by the
+    /// database's clock.
+    ///
+    /// # Errors
+    /// When the ledger does not exist or the role may not read it.
+    pub async fn counts(&self, patience: Duration) -> Result<Counts, BackendError> {
+        let sql = self.render(include_str!("queries/counts.sql"), "");
+        let parameters: [&(dyn ToSql + Sync); 2] = [&self.location.object(""), &patience.as_secs_f64()];
+        let row = self.session.query_one(&sql, &parameters).await?;
+        let number = |column| u64::try_from(row.get::<_, i64>(column)).unwrap_or_default();
+        let next = row
+            .get::<_, Option<f64>>("next_due")
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        Ok(Counts {
+            overdue: number("overdue"),
+            example: row.get("example"),
+            next,
+            repeated: number("repeated"),
+            triggers: row.get("triggers"),
+        })
+    }
+
+    /// Lists up to 1,000 operations, starting with those that need attention, newest first. Also returns
+    /// whether there are more.
+    ///
+    /// # Errors
+    /// When the ledger does not exist or the role may not read it.
+    pub async fn operations(&self, filter: OperationFilter) -> Result<(Vec<Operation>, bool), BackendError> {
+        let join = match filter {
+            OperationFilter::All => String::new(),
+            OperationFilter::Open => self.render(include_str!("queries/open_filter.sql"), ""),
+        };
+        let sql = self.render(include_str!("queries/operations.sql"), &join);
+        let rows = self.session.query(&sql, &[&(MAX_OPERATIONS + 1)]).await?;
+        let mut all: Vec<_> = rows
+            .iter()
+            .map(|row| Operation {
+                work_item: row.get("work_item"),
+                attempt: row.get("attempt"),
+                state: row.get("state"),
+                effect: row.get("effect"),
+                epoch: row.get("epoch"),
+                holder: row.get("holder"),
+                sends: row.get("sends"),
+                sent_at: row.get("sent_at"),
+                answer: row.get("answer"),
+                settled_by: row.get("settled_by"),
+                why: row.get("why"),
+                unsettled: row.get("unsettled"),
+                contradicted: row.get("contradicted"),
+                repeated: row.get("repeated"),
+            })
+            .collect();
+        let limit = usize::try_from(MAX_OPERATIONS).unwrap_or(usize::MAX);
+        let has_more = all.len() > limit;
+        all.truncate(limit);
+        Ok((all, has_more))
+    }
+
+    /// Returns the state and epoch of an attempt, if it exists.
+    ///
+    /// # Errors
+    /// When the ledger does not exist or the role may not read it.
+    pub async fn state_of(
+        &self,
+        work_item: &str,
+        attempt: i32,
+    ) -> Result<Option<(String, i64)>, BackendError> {
+        let sql = format!(
+            "select state, epoch from {} where work_item = $1 and attempt = $2",
+            self.location.object("_operations")
+        );
+        let row = self.session.query_opt(&sql, &[&work_item, &attempt]).await?;
+        Ok(row.map(|row| (row.get("state"), row.get("epoch"))))
+    }
+
+    /// Records a manual settlement of an attempt. The latest settlement applies; earlier ones are kept as
+    /// history.
+    ///
+    /// # Errors
+    /// When there is no such attempt, it was never sent, or the role may not settle.
+    pub async fn settle(
+        &self,
+        work_item: &str,
+        attempt: i32,
+        effect: Effect,
+        settled_by: &str,
+        reason: &str,
+    ) -> Result<(), BackendError> {
+        let sql = format!("select {}($1, $2, $3, $4, $5)::text", self.location.function("settle"));
+        let result = self
+            .session
+            .client
+            .query_one(&sql, &[&work_item, &attempt, &effect.as_str(), &settled_by, &reason])
+            .await;
+        result.map(|_| ()).map_err(|error| sql_error(&error))
+    }
+}
+
+// Names from earlier releases.
+#[doc(hidden)]
+pub use self::OperationFilter as Which;

@@ -1,0 +1,262 @@
+//! Finds the ways to change a guarded table without its triggers, or to change the guard.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    api::{LimitName, MySqlBoundary},
+    backends::mysql::{
+        connection::{
+            error::Result,
+            privileges::{self, DefinerRoutine, Object, Privileges},
+            quote::QualifiedName,
+            session::Session,
+        },
+        guard::{installed::Installed, template::SCHEMA},
+    },
+    boundary::{
+        proof::{Bypass, NamedLimit},
+        write_access::{self, IndirectWrite, RolePrivilege, WriteAccess},
+    },
+    util::text::and_more,
+};
+
+pub(crate) const WRITES: [&str; 3] = ["INSERT", "UPDATE", "DELETE"];
+/// DROP allows TRUNCATE and RENAME, ALTER allows changes to partitions, and TRIGGER allows dropping the guard.
+pub(crate) const TABLE_DDL: [&str; 3] = ["DROP", "ALTER", "TRIGGER"];
+/// A temporary table hides the table of the same name, even from triggers.
+const GUARD_CHANGES: [&str; 11] = [
+    "UPDATE",
+    "INSERT",
+    "DELETE",
+    "DROP",
+    "ALTER",
+    "TRIGGER",
+    "CREATE",
+    "INDEX",
+    "CREATE TEMPORARY TABLES",
+    "CREATE ROUTINE",
+    "ALTER ROUTINE",
+];
+/// Privileges that lead to any other, or apply row events, which fire no triggers.
+const ADMINISTRATION: [&str; 12] = [
+    "SUPER",
+    "CREATE USER",
+    "ROLE_ADMIN",
+    "SET USER",
+    "SET_USER_ID",
+    "SET_ANY_DEFINER",
+    "SYSTEM_VARIABLES_ADMIN",
+    "BINLOG REPLAY",
+    "BINLOG_ADMIN",
+    "REPLICATION_APPLIER",
+    "REPLICATION SLAVE ADMIN",
+    "REPLICATION_SLAVE_ADMIN",
+];
+/// The privileges that control every guard of a server, each list with its object and that object's name.
+pub(crate) const GUARD_CONTROL: [(Object<'static>, &[&str], &str); 3] = [
+    (Object::Server, &ADMINISTRATION, "the server"),
+    (Object::AnythingIn("mysql"), &WRITES, "the grant tables"),
+    (Object::AnythingIn(SCHEMA), &GUARD_CHANGES, "the guard's schema fencedlock"),
+];
+/// The users that a server is created with.
+pub(crate) const BUILT_IN_USERS: [&str; 6] =
+    ["root", "mysql", "mariadb.sys", "mysql.sys", "mysql.session", "mysql.infoschema"];
+
+/// The results of the audit.
+pub(crate) struct Findings {
+    pub(crate) bypasses: Vec<Bypass>,
+    /// `UnclaimedWritesPass`, if it applies.
+    pub(crate) limit: Option<NamedLimit>,
+    /// Names the users whose writes to shared tables the guard refuses.
+    pub(crate) note: Option<String>,
+}
+
+/// The catalogue's facts about one boundary.
+pub(crate) struct Audit<'a> {
+    spec: &'a MySqlBoundary,
+    privileges: &'a Privileges,
+    operator: String,
+    tables: Vec<&'a QualifiedName>,
+    /// The parents whose deletions or updates cascade to each table.
+    parents: BTreeMap<QualifiedName, Vec<QualifiedName>>,
+    routines: Vec<DefinerRoutine>,
+    /// Whether the server skipped a table, whose foreign keys may be a bypass.
+    pub(crate) is_partial: bool,
+}
+
+impl<'a> Audit<'a> {
+    pub(crate) async fn read(
+        session: &mut Session,
+        spec: &'a MySqlBoundary,
+        installed: &'a Installed,
+        privileges: &'a Privileges,
+    ) -> Result<Self> {
+        let sql = "select constraint_schema, table_name, unique_constraint_schema, referenced_table_name from \
+                   information_schema.referential_constraints where delete_rule not in ('RESTRICT', 'NO ACTION') \
+                   or update_rule not in ('RESTRICT', 'NO ACTION')";
+        let mut parents = BTreeMap::<_, Vec<_>>::new();
+        let foreign_keys = session.list(sql).await?;
+        for row in foreign_keys.items {
+            let child = QualifiedName::new(row.text(0), row.text(1));
+            parents.entry(child).or_default().push(QualifiedName::new(row.text(2), row.text(3)));
+        }
+        Ok(Self {
+            spec,
+            privileges,
+            operator: session.login.clone(),
+            tables: installed.tables.iter().map(|table| &table.name).collect(),
+            parents,
+            routines: privileges::definer_routines(session).await?,
+            is_partial: foreign_keys.is_partial,
+        })
+    }
+
+    pub(crate) fn evaluate(&self) -> Findings {
+        let mut access = WriteAccess::default();
+        access.trusted_roles.extend(BUILT_IN_USERS.map(str::to_owned));
+        access.trusted_roles.insert(self.operator.clone());
+        let exempt: BTreeSet<_> = self.spec.exempt_users.iter().map(|exempt| exempt.user.as_str()).collect();
+        let ancestors = self.unguarded_ancestors();
+        let mut refused = Vec::new();
+        for user in &self.privileges.users {
+            let is_writer = self.spec.writer_users.contains(user);
+            let is_sharing = self.spec.shared_with.contains(user);
+            let mut found = self.guard_changes(user);
+            // A writer's DDL is a limit, and a user in `sharedWith` needs no claim anyway.
+            if !is_writer && !is_sharing {
+                found.extend(self.table_changes(user));
+            }
+            if is_writer || !is_sharing {
+                found.extend(self.cascades(user, &ancestors));
+            }
+            let privilege = |(via, description): (&str, String)| RolePrivilege {
+                actor: user.clone(),
+                via: via.to_owned(),
+                description,
+                is_writer,
+            };
+            access.privileges.extend(found.into_iter().map(privilege));
+            if is_writer || !(access.trusted_roles.contains(user) || exempt.contains(user.as_str())) {
+                access.indirect_writes.extend(self.routine_calls(user, is_writer, is_sharing));
+                refused.extend((!is_writer && !is_sharing && self.may_write(user)).then_some(user.as_str()));
+            }
+        }
+        if refused.contains(&"") && !self.spec.shared_with.is_empty() {
+            let text =
+                "the anonymous user may write the tables, and can log in under a name in sharedWith: drop it";
+            access.indirect_writes.push(IndirectWrite {
+                text: text.to_owned(),
+                runs_as: None,
+                by_writer: false,
+            });
+        }
+        // Views, triggers and routines can change an ancestor for users without a privilege on it.
+        access.indirect_writes.extend(ancestors.iter().map(|(ancestor, guarded)| IndirectWrite {
+            text: format!(
+                "undeclared table {ancestor} cascades to {guarded}, which fires no trigger: declare it"
+            ),
+            runs_as: None,
+            by_writer: false,
+        }));
+        access.indirect_writes.sort();
+        access.indirect_writes.dedup();
+        let remedy = |_: &str| "add the user to spec.mysql.exemptUsers".to_owned();
+        let note = refused.split_first().filter(|_| !self.spec.shared_tables.is_empty()).map(|(first, others)| {
+            format!(
+                "mode Enforce refuses the writes of user {first:?}{}: add each user that needs no claim to \
+                 spec.mysql.sharedWith",
+                and_more(others.len())
+            )
+        });
+        Findings { bypasses: write_access::bypasses(&access, &exempt, remedy), limit: self.limit(), note }
+    }
+
+    fn may_write(&self, user: &str) -> bool {
+        self.tables.iter().any(|table| self.privileges.has_any(user, Object::Table(table), &WRITES))
+    }
+
+    /// The privileges with which a user can change the fence or gain any privilege, each with its holder.
+    fn guard_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
+        let found = GUARD_CONTROL.into_iter().flat_map(|(object, wanted, name)| {
+            let held = self.privileges.find(user, object, wanted).into_iter();
+            held.map(move |(via, privilege)| (via, format!("has {privilege} on {name}")))
+        });
+        found.collect()
+    }
+
+    fn table_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
+        let found = self.tables.iter().flat_map(|table| {
+            let held = self.privileges.find(user, Object::Table(table), &TABLE_DDL).into_iter();
+            held.map(move |(via, privilege)| (via, format!("has {privilege} on table {table}")))
+        });
+        found.collect()
+    }
+
+    /// Each unguarded table from which a chain of cascades leads to a guarded one. A cascade fires no triggers.
+    fn unguarded_ancestors(&self) -> BTreeMap<&QualifiedName, &QualifiedName> {
+        let mut ancestors = BTreeMap::new();
+        let mut pending: Vec<_> = self.tables.iter().map(|table| (*table, *table)).collect();
+        while let Some((child, guarded)) = pending.pop() {
+            for parent in self.parents.get(child).into_iter().flatten() {
+                if !self.tables.contains(&parent) && !ancestors.contains_key(parent) {
+                    ancestors.insert(parent, guarded);
+                    pending.push((parent, guarded));
+                }
+            }
+        }
+        ancestors
+    }
+
+    fn cascades<'b>(
+        &'b self,
+        user: &'b str,
+        ancestors: &BTreeMap<&QualifiedName, &QualifiedName>,
+    ) -> Vec<(&'b str, String)> {
+        let found = ancestors.iter().flat_map(|(ancestor, guarded)| {
+            let held = self.privileges.find(user, Object::Table(ancestor), &["DELETE", "UPDATE"]).into_iter();
+            held.map(move |(via, privilege)| {
+                (via, format!("has {privilege} on undeclared table {ancestor}, which cascades to {guarded}"))
+            })
+        });
+        found.collect()
+    }
+
+    /// The routines through which a user gains a bypass of their definer.
+    fn routine_calls(&self, user: &str, is_writer: bool, is_sharing: bool) -> Vec<IndirectWrite> {
+        let gains_ddl = (is_writer || !is_sharing) && self.table_changes(user).is_empty();
+        let is_bypass = |routine: &&DefinerRoutine| {
+            routine.definer != user
+                && self.privileges.has_any(user, Object::Routine(&routine.name), &["EXECUTE"])
+                && (!self.guard_changes(&routine.definer).is_empty()
+                    || routine.is_procedure && gains_ddl && !self.table_changes(&routine.definer).is_empty())
+        };
+        let bypass = |DefinerRoutine { name, definer, .. }: &DefinerRoutine| IndirectWrite {
+            text: format!(
+                "user {user:?} may call routine {name}, which runs as {definer:?}, who can bypass the guard: make \
+                 it SQL SECURITY INVOKER, revoke EXECUTE, or add the definer to spec.mysql.exemptUsers"
+            ),
+            runs_as: Some(definer.clone()),
+            by_writer: is_writer,
+        };
+        self.routines.iter().filter(is_bypass).map(bypass).collect()
+    }
+
+    fn limit(&self) -> Option<NamedLimit> {
+        let cause = self.spec.writer_users.iter().find_map(|writer| {
+            if self.spec.shared_with.contains(writer) {
+                return Some(format!(
+                    "writer {writer:?} is in sharedWith, so a write that loses its claim is admitted"
+                ));
+            }
+            let (_, privilege) = self.table_changes(writer).into_iter().next()?;
+            Some(format!(
+                "writer {writer:?} {privilege}, so it can truncate or alter the table, or drop the guard"
+            ))
+        })?;
+        let detail = format!(
+            "{cause}: give the workers a user of their own (fencedlock guard print --worker-role NAME), or accept \
+             the limit in spec.riskAcceptance.covers"
+        );
+        Some(NamedLimit { name: LimitName::UnclaimedWritesPass, detail })
+    }
+}

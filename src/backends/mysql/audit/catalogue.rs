@@ -1,0 +1,58 @@
+//! Reads a server's [`Catalogue`], with the rules of the bypass audit.
+
+use super::{
+    bypass::{BUILT_IN_USERS, GUARD_CONTROL, TABLE_DDL, WRITES},
+    coverage::BASE_TABLES,
+};
+use crate::{
+    backends::mysql::connection::{
+        error::Error,
+        privileges::{Object, Privileges},
+        quote::QualifiedName,
+        session::{Row, Session},
+        url,
+    },
+    boundary::{
+        access::ConnectionSource,
+        catalogue::{Catalogue, Role, Table},
+        error::BackendError,
+    },
+};
+
+pub(crate) async fn read(access: &ConnectionSource) -> Result<Catalogue, BackendError> {
+    let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
+    let unprivileged = || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
+    let privileges = Privileges::read(session)
+        .await
+        .map_err(|error| if error.is_denied() { unprivileged() } else { error })?;
+    // The server hides other tables without an error.
+    if !privileges.has_any(&session.login, Object::Server, &["SELECT", "REFERENCES"]) {
+        return Err(unprivileged().into());
+    }
+    let is_built_in = |user: &str| BUILT_IN_USERS.contains(&user);
+    let role = |name: &String| Role {
+        name: name.clone(),
+        // A boundary cannot name the anonymous user.
+        can_login: !name.is_empty(),
+        is_superuser: is_built_in(name)
+            || GUARD_CONTROL.iter().any(|(object, wanted, _)| privileges.has_any(name, *object, wanted)),
+        inherits: vec![name.clone()],
+    };
+    let roles: Vec<_> = privileges.users.iter().map(role).collect();
+    let holders = |table: &QualifiedName, wanted: &[&'static str]| {
+        let holds =
+            |role: &&Role| !role.is_superuser && privileges.has_any(&role.name, Object::Table(table), wanted);
+        roles.iter().filter(holds).map(|role| role.name.clone()).collect()
+    };
+    let changes = [WRITES, TABLE_DDL].concat();
+    let table = |row: &Row| {
+        let table = QualifiedName::new(row.text(0), row.text(1));
+        let (owners, writers) = (holders(&table, &TABLE_DDL), holders(&table, &changes));
+        Table { schema: table.schema, name: table.name, owners, writers }
+    };
+    let tables = session.list(BASE_TABLES).await?.complete()?.iter().map(table).collect();
+    let administrators =
+        roles.iter().filter(|role| role.can_login && role.is_superuser && !is_built_in(&role.name));
+    let administrators = administrators.map(|role| role.name.clone()).collect();
+    Ok(Catalogue { tables, roles, administrators })
+}

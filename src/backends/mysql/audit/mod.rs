@@ -1,0 +1,5 @@
+//! Audits privileges. Start with `bypass`.
+
+pub(crate) mod bypass;
+pub(crate) mod catalogue;
+pub(crate) mod coverage;

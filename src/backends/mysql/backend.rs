@@ -1,0 +1,191 @@
+//! The `Backend` implementation.
+
+use std::{fmt, sync::Arc};
+
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+
+use super::{
+    audit::coverage,
+    connection::{error::Result, server::Server},
+    examine::examine,
+    guard::{
+        activate, blockers,
+        context::{Context, SharedState},
+        install::{self, Scope},
+        installed::GuardRow,
+        template::Template,
+    },
+    monitor::poll,
+};
+use crate::{
+    api::{GuardMode, WriteBoundary},
+    boundary::{
+        access::{ConnectionSource, Connector},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback},
+        error::BackendError,
+        fence::{Activation, Owner},
+        proof::Examination,
+        report::{ExamineError, Report},
+    },
+    verdict::coverage::{GuardId, Permissions},
+};
+
+/// Whether a boundary's status has a proof of the previous release's guard. It must not count, even while the
+/// server cannot be examined.
+pub(crate) fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
+    let proof = boundary.status.as_ref().and_then(|status| status.proof.as_ref());
+    proof.zip(declared_guard(boundary)).is_some_and(|(proof, mut template)| {
+        [false, true].into_iter().any(|has_keys| {
+            template.has_keys = has_keys;
+            template.previous().digest() == proof.guard
+        })
+    })
+}
+
+fn declared_guard(WriteBoundary { metadata, spec, .. }: &WriteBoundary) -> Option<Template> {
+    let mysql = spec.mysql.as_ref()?;
+    let template =
+        Template::named(metadata.namespace.as_ref()?, metadata.name.as_ref()?, &spec.lock_ref.name);
+    Some(template.declared(mysql, spec.mode.unwrap_or(GuardMode::Observe)))
+}
+
+/// A boundary of type `MySQL`.
+#[derive(Clone)]
+pub struct MySql {
+    context: Context,
+    /// `None` if the lock is unknown.
+    has_database_epochs: Option<bool>,
+}
+
+impl fmt::Debug for MySql {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MySql").field("boundary", &self.context.template.boundary).finish_non_exhaustive()
+    }
+}
+
+impl MySql {
+    /// Creates the backend. `None` if the boundary has no namespace, name or `spec.mysql`.
+    pub fn new(access: ConnectionSource, boundary: &WriteBoundary) -> Option<Self> {
+        let WriteBoundary { metadata, spec, .. } = boundary;
+        let context = Context {
+            access: Connector::from(access).with_spec(spec.connection.as_ref()),
+            template: declared_guard(boundary)?,
+            spec: spec.mysql.clone()?,
+            uid: metadata.uid.clone().unwrap_or_default(),
+            generation: metadata.generation.unwrap_or_default(),
+            shared: SharedState::default(),
+        };
+        Some(Self { context, has_database_epochs: None })
+    }
+
+    /// States whether the lock has `epochs: Database`, or `None` if it is unknown.
+    #[must_use]
+    pub const fn with_database_epochs(mut self, has_database_epochs: Option<bool>) -> Self {
+        self.has_database_epochs = has_database_epochs;
+        self
+    }
+
+    /// Injects a defect for tests, by replacing text in the guard's triggers and procedures.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_defect(mut self, original: &str, replacement: &str) -> Self {
+        self.context.template.defects.push((original.to_owned(), replacement.to_owned()));
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn with_shared_state(mut self, shared: &SharedState) -> Self {
+        self.context.shared = shared.clone();
+        self
+    }
+
+    /// Reads the writers' permissions. `by_name` returns the ID of a table that boundaries declare by name.
+    pub(crate) async fn permissions(
+        &self,
+        by_name: impl Fn(&str, &str) -> GuardId,
+    ) -> Result<Permissions, BackendError> {
+        Ok(coverage::read(&self.context, by_name).await?)
+    }
+
+    async fn read_fence(&self) -> Result<Observation> {
+        let template = &self.context.template;
+        let row = GuardRow::read(&mut self.context.connect().await?, template).await?;
+        Ok(Observation { trusted: row.is_some(), fence: row.and_then(|row| row.fence(template)) })
+    }
+
+    async fn run_activation(&self, owner: &Owner) -> Result<Activation> {
+        let context = &self.context;
+        let session = &mut context.connect().await?;
+        Server::read(session).await?;
+        let outcome = install::install(context, session, Scope::Activation, Some(owner)).await?;
+        let outcome = outcome.unwrap_or_else(|| Activation::Blocked("the installation".to_owned()));
+        // An earlier attempt may have stopped here, so an unchanged fence takes these steps too.
+        if matches!(outcome, Activation::Activated | Activation::Unchanged) {
+            if context.template.mode == GuardMode::Enforce
+                && let Some(prepared) = blockers::await_prepared(session).await?
+            {
+                return Ok(Activation::Blocked(prepared));
+            }
+            activate::await_replica(session, &context.template).await?;
+        }
+        Ok(outcome)
+    }
+}
+
+impl Backend for MySql {
+    fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+        self.read_fence().err_into().boxed()
+    }
+
+    fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+        self.run_activation(owner).err_into().boxed()
+    }
+
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
+        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
+    }
+
+    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+        examine(&self.context, self.has_database_epochs, request).boxed()
+    }
+
+    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
+        self.follow_with_polls(on_change, Arc::new(|_| {}))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(poll::follow(self.context.clone(), on_change, on_poll).boxed())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_proof_of_the_previous_guard_is_outdated() {
+        let with_proof = |guard: &str| -> WriteBoundary {
+            let boundary = json!({
+                "metadata": {"name": "stock", "namespace": "default"},
+                "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mode": "Enforce", "mysql": {
+                    "sharedTables": [{"schema": "depot", "name": "stock"}],
+                    "writerUsers": ["stock"], "sharedWith": ["web"]}},
+                "status": {"proof": {"provenAt": "2026-01-01T00:00:00Z", "server": "s", "guard": guard}},
+            });
+            serde_json::from_value(boundary).unwrap()
+        };
+        // As release 5c6c9cb stored it.
+        let released = with_proof("0209603254d268ed1ec8a3b5c64b99e2d88e25f1b8971949c578ae9775b5f92b");
+        assert!(has_outdated_proof(&released));
+        assert!(!has_outdated_proof(&with_proof(&declared_guard(&released).unwrap().digest())));
+    }
+}

@@ -1,0 +1,112 @@
+//! The errors of this backend, and their effect on a proof.
+
+use crate::boundary::{error::BackendError, report::ExamineError};
+
+pub(crate) const UNKNOWN_SCHEMA: u16 = 1049;
+pub(crate) const DUPLICATE_ENTRY: u16 = 1062;
+pub(crate) const UNKNOWN_SESSION: u16 = 1094;
+pub(crate) const KILL_DENIED: u16 = 1095;
+pub(crate) const UNKNOWN_TABLE: u16 = 1146;
+pub(crate) const LOCK_WAIT_TIMEOUT: u16 = 1205;
+pub(crate) const DEADLOCK: u16 = 1213;
+pub(crate) const UNKNOWN_ROUTINE: u16 = 1305;
+pub(crate) const TRIGGER_EXISTS: u16 = 1359;
+pub(crate) const BINARY_LOG_NEEDS_SUPER: u16 = 1419;
+pub(crate) const DEFINER_MISSING: u16 = 1449;
+pub(crate) const TABLE_SKIPPED: u16 = 1684;
+/// The guard's errors, with the SQLSTATEs FL001 to FL004.
+pub(crate) const NO_CLAIM: u16 = 30001;
+pub(crate) const NOT_OWNER: u16 = 30002;
+pub(crate) const INVALID_TAKE: u16 = 30003;
+pub(crate) const STALE_TICKET: u16 = 30004;
+
+/// Too many connections, a shutdown, a busy lock or an interrupted statement.
+const TRANSIENT: [u16; 9] = [1040, 1053, 1203, LOCK_WAIT_TIMEOUT, DEADLOCK, 1226, 1317, 1927, 1969];
+const PRIVILEGE_MISSING: [u16; 5] = [1044, 1142, 1143, 1227, 1370];
+
+/// A failed operation.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{message} (error {number})")]
+    Server { number: u16, message: String },
+    /// The guard cannot work on this server or table. Contains the cause and the remedy.
+    #[error("{0}")]
+    Unsupported(String),
+    #[error(transparent)]
+    Other(#[from] BackendError),
+}
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+impl Error {
+    pub(crate) fn refused(text: impl Into<String>) -> Self {
+        Self::Other(BackendError::Refused(text.into()))
+    }
+
+    /// The error of a decision that needs a table which the catalogue has skipped.
+    pub(crate) fn catalogue_busy() -> Self {
+        let cause =
+            "DDL holds an exclusive lock on a table, so the catalogue omits it. The operator will retry";
+        Self::Other(BackendError::Unreachable(cause.to_owned()))
+    }
+
+    pub(crate) fn is_denied(&self) -> bool {
+        self.number().is_some_and(|number| PRIVILEGE_MISSING.contains(&number))
+    }
+
+    pub(crate) const fn number(&self) -> Option<u16> {
+        match self {
+            Self::Server { number, .. } => Some(*number),
+            Self::Unsupported(_) | Self::Other(_) => None,
+        }
+    }
+
+    /// Whether another transaction held a lock that the statement needed.
+    pub(crate) const fn is_busy(&self) -> bool {
+        matches!(self.number(), Some(LOCK_WAIT_TIMEOUT | DEADLOCK))
+    }
+}
+
+impl From<sqlx::Error> for Error {
+    fn from(error: sqlx::Error) -> Self {
+        let server = error.as_database_error();
+        if let Some(server) = server.and_then(|e| e.try_downcast_ref::<sqlx::mysql::MySqlDatabaseError>()) {
+            return Self::Server { number: server.number(), message: server.message().to_owned() };
+        }
+        match error {
+            sqlx::Error::Configuration(cause) if cause.to_string().contains("RSA") => Self::refused(
+                "the user's authentication plug-in needs TLS: enable it on the server and for the connection",
+            ),
+            sqlx::Error::Configuration(_) | sqlx::Error::Tls(_) => Self::refused(error.to_string()),
+            // rustls reports a rejected certificate as invalid data.
+            sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::InvalidData => {
+                Self::refused(format!("TLS failed: {cause}"))
+            }
+            _ => Self::Other(BackendError::Unreachable(error.to_string())),
+        }
+    }
+}
+
+impl From<Error> for BackendError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Other(error) => error,
+            Error::Server { number, .. } if TRANSIENT.contains(&number) => {
+                Self::Unreachable(error.to_string())
+            }
+            Error::Server { number, .. } if PRIVILEGE_MISSING.contains(&number) => {
+                Self::Refused(format!("{error}: apply the output of `fencedlock guard print`"))
+            }
+            Error::Server { .. } | Error::Unsupported(_) => Self::Refused(error.to_string()),
+        }
+    }
+}
+
+impl From<Error> for ExamineError {
+    fn from(error: Error) -> Self {
+        match BackendError::from(error) {
+            error @ BackendError::Refused(_) => Self::VoidsProof(error),
+            error => Self::Inconclusive(error),
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Reads the privileges of all users.
+//!
+//! Accounts are merged by user name. The server applies the schema and table privileges of every account of
+//! that name whose host matches the client, and a trigger sees only the name. Partial revokes are ignored.
+//! Both can only overstate a user's privileges.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    error::Result,
+    quote::{QualifiedName, list},
+    session::{Flavor, Session},
+};
+use crate::util::{digest::hash, sql::render};
+
+/// The role that every user has.
+const PUBLIC: &str = "PUBLIC";
+const MANDATORY_ROLES: &str = "show global variables like 'mandatory_roles'";
+/// The columns of `mysql.user` and `mysql.db` that matter, and their privileges.
+const COLUMNS: [(&str, &str); 14] = [
+    ("select", "SELECT"),
+    ("insert", "INSERT"),
+    ("update", "UPDATE"),
+    ("delete", "DELETE"),
+    ("create", "CREATE"),
+    ("drop", "DROP"),
+    ("alter", "ALTER"),
+    ("index", "INDEX"),
+    ("trigger", "TRIGGER"),
+    ("references", "REFERENCES"),
+    ("execute", "EXECUTE"),
+    ("create_routine", "CREATE ROUTINE"),
+    ("alter_routine", "ALTER ROUTINE"),
+    ("create_tmp_table", "CREATE TEMPORARY TABLES"),
+];
+
+/// What a privilege is needed on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Object<'a> {
+    Server,
+    /// The schema, or any object in it.
+    AnythingIn(&'a str),
+    Table(&'a QualifiedName),
+    Routine(&'a QualifiedName),
+}
+
+#[derive(Clone, Debug)]
+enum Level {
+    Global,
+    /// A LIKE pattern.
+    Schema(String),
+    /// The table, or one of its columns.
+    Table(QualifiedName),
+    Routine(QualifiedName),
+}
+
+impl Level {
+    fn applies_to(&self, object: Object<'_>) -> bool {
+        let is_same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
+        match (self, object) {
+            (Self::Global, _) => true,
+            (Self::Schema(pattern), Object::AnythingIn(schema)) => like(pattern, schema),
+            (Self::Schema(pattern), Object::Table(name) | Object::Routine(name)) => {
+                like(pattern, &name.schema)
+            }
+            (Self::Table(own) | Self::Routine(own), Object::AnythingIn(schema)) => {
+                is_same(&own.schema, schema)
+            }
+            (Self::Table(own), Object::Table(name)) | (Self::Routine(own), Object::Routine(name)) => {
+                is_same(&own.schema, &name.schema) && is_same(&own.name, &name.name)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// A routine that runs with its definer's privileges.
+pub(crate) struct DefinerRoutine {
+    pub(crate) name: QualifiedName,
+    pub(crate) definer: String,
+    /// Only a procedure can run DDL.
+    pub(crate) is_procedure: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Privileges {
+    /// The users that are not roles. Locked ones count: their sessions, events and routines still run.
+    pub(crate) users: BTreeSet<String>,
+    grants: BTreeMap<String, Vec<(Level, BTreeSet<String>)>>,
+    /// The roles and proxied users that each user or role can assume.
+    roles: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Privileges {
+    pub(crate) async fn read(session: &mut Session) -> Result<Self> {
+        let [users, grants, roles] = queries(session.flavor);
+        let mut all = Self::default();
+        for row in session.query(&users).await? {
+            if !row.flag(1) {
+                all.users.insert(row.text(0));
+            }
+            all.grant(row.text(0), Level::Global, &row.text(2));
+        }
+        for row in session.query(&grants).await? {
+            let (user, name) = (row.text(0), QualifiedName::new(row.text(2), row.text(3)));
+            let (user, level) = match row.text(1).as_str() {
+                // A schema privilege of the anonymous user applies to every user.
+                "schema" if user.is_empty() => (PUBLIC.to_owned(), Level::Schema(name.schema)),
+                "schema" => (user, Level::Schema(name.schema)),
+                "table" => (user, Level::Table(name)),
+                _ => (user, Level::Routine(name)),
+            };
+            all.grant(user, level, &row.text(4));
+        }
+        for row in session.query(&roles).await? {
+            all.roles.entry(row.text(0)).or_default().insert(row.text(1));
+        }
+        for row in session.query(MANDATORY_ROLES).await? {
+            let roles = row.text(1);
+            let names =
+                roles.split(',').map(|role| user_of(role).trim_matches([' ', '`', '\'', '"']).to_owned());
+            all.roles.entry(PUBLIC.to_owned()).or_default().extend(names.filter(|name| !name.is_empty()));
+        }
+        Ok(all)
+    }
+
+    fn grant(&mut self, user: String, level: Level, privileges: &str) {
+        let privileges = privileges.split(',').map(str::to_ascii_uppercase).collect();
+        self.grants.entry(user).or_default().push((level, privileges));
+    }
+
+    /// Whether a user has a privilege without a role.
+    pub(crate) fn has_itself(&self, user: &str, object: Object<'_>, privilege: &str) -> bool {
+        let mut grants = self.grants.get(user).into_iter().flatten();
+        grants.any(|(level, privileges)| privileges.contains(privilege) && level.applies_to(object))
+    }
+
+    /// The first of `wanted` that a user has on an object, for itself and each role that gives one.
+    pub(crate) fn find<'a>(
+        &'a self,
+        user: &'a str,
+        object: Object<'_>,
+        wanted: &[&'static str],
+    ) -> Vec<(&'a str, &'static str)> {
+        let mut holders = vec![user, PUBLIC];
+        let mut next = 0;
+        while let Some(&holder) = holders.get(next) {
+            for role in self.roles.get(holder).into_iter().flatten() {
+                if !holders.contains(&role.as_str()) {
+                    holders.push(role);
+                }
+            }
+            next += 1;
+        }
+        let held = |holder| wanted.iter().find(|privilege| self.has_itself(holder, object, privilege));
+        holders.into_iter().filter_map(|holder| Some((holder, *held(holder)?))).collect()
+    }
+
+    pub(crate) fn has_any(&self, user: &str, object: Object<'_>, wanted: &[&'static str]) -> bool {
+        !self.find(user, object, wanted).is_empty()
+    }
+}
+
+/// The queries of users, grants and roles.
+fn queries(flavor: Flavor) -> [String; 3] {
+    let columns = list(COLUMNS.map(|(column, name)| format!("if({column}_priv = 'Y', '{name}', null)")));
+    let (users, roles) = match flavor {
+        Flavor::MySql => (
+            include_str!("../queries/users_mysql.sql"),
+            "select cast(to_user as binary), cast(from_user as binary) from mysql.role_edges",
+        ),
+        Flavor::MariaDb => {
+            (include_str!("../queries/users_mariadb.sql"), "select user, role from mysql.roles_mapping")
+        }
+    };
+    let proxies = "select user, proxied_user from mysql.proxies_priv where proxied_user <> ''";
+    let fill = |query| render(query, &[("@privileges@", &columns)]);
+    [fill(users), fill(include_str!("../queries/grants.sql")), format!("{roles} union all {proxies}")]
+}
+
+/// Changes whenever the result of [`Privileges::read`] or the session's own privileges do. The server sums
+/// the rows, so their number does not affect the size of the answer.
+pub(crate) async fn digest(session: &mut Session) -> Result<String> {
+    let sum = |(query, width): (&String, usize)| {
+        let names = || (0..width).map(|index| format!("c{index}"));
+        let values = list(names().map(|name| format!("cast({name} as binary)")));
+        format!(
+            "with t ({}) as (\n{query}) select count(*), sum(crc32(concat_ws(x'00', {values}))) from t",
+            list(names())
+        )
+    };
+    let sums: Vec<_> = queries(session.flavor).iter().zip([3, 5, 2]).map(sum).collect();
+    let rows = session.query(&format!("{}; {MANDATORY_ROLES}; show grants", sums.join("; "))).await?;
+    let texts: Vec<_> = rows.iter().flat_map(|row| [row.text(0), row.text(1)]).collect();
+    Ok(hash(texts.iter().map(String::as_str)))
+}
+
+/// The routines of applications that run as their definer.
+pub(crate) async fn definer_routines(session: &mut Session) -> Result<Vec<DefinerRoutine>> {
+    let sql = "select routine_schema, routine_name, definer, routine_type = 'PROCEDURE' from \
+               information_schema.routines where security_type = 'DEFINER' and routine_schema not in ('sys', \
+               'mysql') and not (routine_schema = 'fencedlock' and routine_name in ('ticket', 'take_key', \
+               'extend_key'))";
+    let rows = session.query(sql).await?;
+    Ok(rows
+        .iter()
+        .map(|row| DefinerRoutine {
+            name: QualifiedName::new(row.text(0), row.text(1)),
+            definer: user_of(&row.text(2)).to_owned(),
+            is_procedure: row.flag(3),
+        })
+        .collect())
+}
+
+/// The user name of `user@host`.
+fn user_of(account: &str) -> &str {
+    account.rsplit_once('@').map_or(account, |(user, _)| user)
+}
+
+/// Matches the schema pattern of a grant, ignoring case.
+fn like(pattern: &str, name: &str) -> bool {
+    let name: Vec<char> = name.chars().collect();
+    // Whether the pattern so far matches each prefix of the name.
+    let mut matches: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
+    let mut symbols = pattern.chars();
+    while let Some(symbol) = symbols.next() {
+        if symbol == '%' {
+            for length in 1..matches.len() {
+                matches[length] |= matches[length - 1];
+            }
+            continue;
+        }
+        let exact = if symbol == '\\' { symbols.next().unwrap_or(symbol) } else { symbol };
+        for length in (0..matches.len()).rev() {
+            matches[length] = length > 0
+                && matches[length - 1]
+                && (symbol == '_' || exact.eq_ignore_ascii_case(&name[length - 1]));
+        }
+    }
+    matches[name.len()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn schema_grants_are_patterns() {
+        for (pattern, is_match) in [
+            ("my_app", true),
+            ("my\\_app", true),
+            ("m%", true),
+            ("%", true),
+            ("%y%P", true),
+            ("my_ap", false),
+            ("m\\_\\_app", false),
+            ("my\\%", false),
+            ("", false),
+        ] {
+            assert_eq!(like(pattern, "my_app"), is_match, "{pattern}");
+        }
+    }
+}

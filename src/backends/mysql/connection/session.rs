@@ -1,0 +1,180 @@
+//! One connection to the primary, with the settings that the operator's statements assume.
+
+use std::time::Duration;
+
+use sqlx::{
+    AssertSqlSafe, Connection, Executor, Row as _,
+    mysql::{MySqlConnectOptions, MySqlConnection, MySqlRow},
+};
+
+use super::{
+    error::{DEADLOCK, Error, LOCK_WAIT_TIMEOUT, Result, TABLE_SKIPPED},
+    quote::{LOGIN, literal},
+};
+use crate::boundary::error::BackendError;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Triggers keep the mode that they were created in. It is not strict, so a malformed claim is merely wrong.
+pub(crate) const SQL_MODE: &str = "set session sql_mode = 'NO_ENGINE_SUBSTITUTION'";
+/// Writers queue behind a statement that waits for a lock, so none waits longer than a second. A session whose
+/// operator or connection is dead ends after 20 s. Until then, its locks can block a takeover.
+const SETTINGS: &str = "set session autocommit = 1, innodb_lock_wait_timeout = 1, lock_wait_timeout = 1, \
+    wait_timeout = 20, sql_safe_updates = 0, sql_select_limit = 18446744073709551615, @fencedlock_probe = 1; \
+    set session transaction isolation level read committed";
+
+/// The two servers differ in their catalogues of accounts and locks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Flavor {
+    MySql,
+    MariaDb,
+}
+
+/// A row of a result, read by position: the servers spell column names differently.
+pub(crate) struct Row(MySqlRow);
+
+impl Row {
+    pub(crate) fn optional(&self, index: usize) -> Option<String> {
+        let bytes: Option<&[u8]> = self.0.try_get_unchecked(index).ok()?;
+        bytes.map(|bytes| String::from_utf8_lossy(bytes).into_owned())
+    }
+
+    pub(crate) fn text(&self, index: usize) -> String {
+        self.optional(index).unwrap_or_default()
+    }
+
+    pub(crate) fn number(&self, index: usize) -> u64 {
+        self.text(index).parse().unwrap_or_default()
+    }
+
+    pub(crate) fn flag(&self, index: usize) -> bool {
+        self.number(index) != 0
+    }
+}
+
+/// The result of a query of the catalogue.
+pub(crate) struct Listing<T> {
+    pub(crate) items: Vec<T>,
+    /// Whether the server skipped a table.
+    pub(crate) is_partial: bool,
+}
+
+impl<T> Listing<T> {
+    pub(crate) fn complete(self) -> Result<Vec<T>> {
+        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(self.items) }
+    }
+}
+
+pub(crate) struct Session {
+    connection: Option<MySqlConnection>,
+    options: MySqlConnectOptions,
+    pub(crate) id: u64,
+    /// The operator's user name.
+    pub(crate) login: String,
+    pub(crate) flavor: Flavor,
+}
+
+impl Session {
+    pub(crate) async fn connect(options: MySqlConnectOptions) -> Result<Self> {
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, MySqlConnection::connect_with(&options));
+        let connection = Some(connecting.await.map_err(|_| BackendError::TimedOut(CONNECT_TIMEOUT))??);
+        let mut session = Self { connection, options, id: 0, login: String::new(), flavor: Flavor::MySql };
+        session.flavor =
+            flavor(&session.one("select version()").await?.text(0)).map_err(Error::Unsupported)?;
+        let own_settings = match session.flavor {
+            Flavor::MySql => "set session information_schema_stats_expiry = 0;",
+            Flavor::MariaDb => "set session max_error_count = 65535, sql_notes = 1;",
+        };
+        let identify = format!("select connection_id(), {LOGIN}, @@global.read_only");
+        let row = session.one(&format!("{SQL_MODE}; {SETTINGS}; {own_settings} {identify}")).await?;
+        if !matches!(row.text(2).as_str(), "0" | "OFF") {
+            return Err(Error::refused("the server is read-only: point the connection at the primary"));
+        }
+        (session.id, session.login) = (row.number(0), row.text(1));
+        Ok(session)
+    }
+
+    /// Opens another session with the same options.
+    pub(crate) fn another(&self) -> impl Future<Output = Result<Self>> + use<> {
+        Self::connect(self.options.clone())
+    }
+
+    /// Runs one or more statements, and returns the rows of all. Users' text must be quoted with `quote`.
+    pub(crate) async fn query(&mut self, sql: &str) -> Result<Vec<Row>> {
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        Ok(connection.fetch_all(AssertSqlSafe(sql.to_owned())).await?.into_iter().map(Row).collect())
+    }
+
+    /// Runs one query of `information_schema`. MariaDB skips a table that DDL has locked exclusively, with only
+    /// a warning: after `lock_wait_timeout`, or at once if the session holds a named lock.
+    pub(crate) async fn list(&mut self, sql: &str) -> Result<Listing<Row>> {
+        let items = self.query(sql).await?;
+        let is_skip = |warning: &Row| {
+            matches!(u16::try_from(warning.number(1)), Ok(LOCK_WAIT_TIMEOUT | DEADLOCK | TABLE_SKIPPED))
+        };
+        let is_partial =
+            self.flavor == Flavor::MariaDb && self.query("show warnings").await?.iter().any(is_skip);
+        Ok(Listing { items, is_partial })
+    }
+
+    pub(crate) async fn one(&mut self, sql: &str) -> Result<Row> {
+        Ok(self.query(sql).await?.into_iter().next().ok_or(sqlx::Error::RowNotFound)?)
+    }
+
+    pub(crate) async fn run(&mut self, sql: &str) -> Result<()> {
+        self.query(sql).await.map(drop)
+    }
+
+    /// Takes a named lock, which excludes other operator replicas until it is released or the session ends.
+    pub(crate) async fn lock(&mut self, name: &str, seconds: u64) -> Result<()> {
+        if self.one(&format!("select get_lock({}, {seconds})", literal(name))).await?.flag(0) {
+            return Ok(());
+        }
+        Err(BackendError::Unreachable("another operator replica is working on the guard".to_owned()).into())
+    }
+
+    pub(crate) async fn unlock(&mut self, name: &str) -> Result<()> {
+        self.run(&format!("do release_lock({})", literal(name))).await
+    }
+}
+
+impl Drop for Session {
+    /// Closes the connection by the protocol, because the server logs each aborted one.
+    fn drop(&mut self) {
+        if let (Some(connection), Ok(runtime)) =
+            (self.connection.take(), tokio::runtime::Handle::try_current())
+        {
+            runtime.spawn(tokio::time::timeout(CONNECT_TIMEOUT, connection.close()));
+        }
+    }
+}
+
+/// Identifies the server by its version, or explains why the guard cannot work on it.
+fn flavor(version: &str) -> Result<Flavor, String> {
+    let lower = version.to_ascii_lowercase();
+    if ["vitess", "planetscale", "tidb"].iter().any(|name| lower.contains(name)) {
+        return Err(format!(
+            "the server ({version}) has no triggers, so it cannot be guarded: declare it as type External"
+        ));
+    }
+    let numbers: Vec<u32> = lower.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+    let (flavor, oldest) =
+        if lower.contains("mariadb") { (Flavor::MariaDb, [10, 6, 0]) } else { (Flavor::MySql, [8, 0, 29]) };
+    if numbers.as_slice() < oldest.as_slice() {
+        return Err(format!("the server ({version}) is too old: upgrade to MySQL 8.0.29 or MariaDB 10.6"));
+    }
+    Ok(flavor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_selects_the_flavor() {
+        assert_eq!(flavor("10.11.19-MariaDB-0+deb12u1-log"), Ok(Flavor::MariaDb));
+        assert_eq!(flavor("8.0.36-28"), Ok(Flavor::MySql));
+        for version in ["8.0.40-Vitess", "8.0.11-TiDB-v8.5.0", "5.7.44-log", "10.5.9-MariaDB", ""] {
+            assert!(flavor(version).unwrap_err().contains(version));
+        }
+    }
+}

@@ -1,0 +1,319 @@
+//! Examines a boundary: audits the server, installs the guard and probes it.
+
+use super::{
+    audit::bypass::Audit,
+    connection::{
+        error::{Error, Result},
+        own_grants::OwnGrants,
+        privileges::{self, Object, Privileges},
+        quote::QualifiedName,
+        server::Server,
+        session::Session,
+    },
+    guard::{
+        activate, blockers,
+        context::Context,
+        install::{self, Scope},
+        installed::{Installed, Table},
+        keys, observed,
+        template::SCHEMA,
+    },
+    monitor::poll,
+    proof::{
+        canary::{self, PROFILE},
+        probes,
+    },
+};
+use crate::{
+    api::{GuardMode, LimitName, conditions::reason},
+    boundary::{
+        backend::{ExamineRequest, MovedBy},
+        proof::{Bypass, Examination, NamedLimit, ProbeResults, limit_detail},
+        report::{ExamineError, KeepPartial, Report},
+    },
+    util::text::and_more,
+};
+
+/// `has_database_epochs` is `None` if the lock is unknown. The installed guard then keeps its kind of fence.
+pub(super) async fn examine(
+    context: &Context,
+    has_database_epochs: Option<bool>,
+    request: &ExamineRequest,
+) -> Result<Report, ExamineError> {
+    let mut report = Report::from(Examination::begun(PROFILE, String::new(), String::new()));
+    let mut has_guard = false;
+    let result = async {
+        let mut session = context.connect().await?;
+        let server = Server::read(&mut session).await?;
+        let installed = context.read(&mut session).await?;
+        has_guard = installed.has_guard();
+        let has_keys = request.moved_by != MovedBy::Operator
+            && has_database_epochs.unwrap_or_else(|| installed.has_keys());
+        let context = &context.with_keys(has_keys);
+        Examiner { context, request, session, server, installed, report: &mut report }.run().await
+    };
+    match Box::pin(result).await {
+        Ok(()) => Ok(report),
+        Err(Error::Unsupported(cause)) => {
+            report.examination.unfinished = Some(cause);
+            Ok(Report { voids_proof: true, unproven_reason: Some(reason::NOT_SUPPORTED), ..report })
+        }
+        Err(error) => {
+            // A fence that differs from the owner must be raised, even if another check failed.
+            let fence = report.examination.fence.as_ref();
+            let differs = fence
+                .zip(request.owner.as_ref())
+                .is_some_and(|(fence, owner)| (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder));
+            let keep = if differs { KeepPartial::Always } else { KeepPartial::OnlyFindings { has_guard } };
+            report.interrupted(error.into(), keep)
+        }
+    }
+}
+
+/// One examination. On failure, `report` keeps the findings so far.
+struct Examiner<'a> {
+    context: &'a Context,
+    request: &'a ExamineRequest,
+    session: Session,
+    server: Server,
+    installed: Installed,
+    report: &'a mut Report,
+}
+
+impl Examiner<'_> {
+    async fn run(mut self) -> Result<()> {
+        let template = &self.context.template;
+        self.context.require_current(&self.installed).await?;
+        // First, so that no other fault keeps a revocation from taking effect.
+        self.apply_floor().await?;
+        let checked = async {
+            self.compare()?;
+            self.audit().await
+        };
+        let privileges = match checked.await {
+            Ok(digest) => digest,
+            Err(error) => {
+                // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
+                if template.mode == GuardMode::Observe && self.installed.has_guard() {
+                    install::install(self.context, &mut self.session, Scope::Activation, None).await?;
+                }
+                return Err(error);
+            }
+        };
+        let examination = &self.report.examination;
+        let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
+        if is_sound {
+            self.install().await?;
+        }
+        self.identify();
+        poll::record_examined(self.context, &mut self.session, &self.server, &self.installed, &privileges)
+            .await?;
+        if !is_sound {
+            return Ok(());
+        }
+        if let Some(missing) = self.installed.missing.first() {
+            return Err(Error::refused(format!(
+                "table {missing} does not exist: create it, or spell it as information_schema.tables does"
+            )));
+        }
+        self.read_records().await?;
+        if template.mode == GuardMode::Enforce {
+            self.probe().await?;
+        }
+        // Added last: an interrupted examination that would drop a limit voids the proof.
+        if template.has_keys {
+            let name = LimitName::TicketOrderNotChecked;
+            self.report.examination.limits.push(NamedLimit { name, detail: limit_detail(name).to_owned() });
+        }
+        Ok(())
+    }
+
+    /// Compares the installed guard with the declaration, before anything is repaired.
+    fn compare(&mut self) -> Result<()> {
+        let (template, installed) = (&self.context.template, &self.installed);
+        installed.tables.iter().try_for_each(Table::require_innodb)?;
+        self.report.voids_proof =
+            installed.tables.iter().any(|table| installed.needs_upgrade(template, &table.name));
+        installed.require_complete()?;
+        let mut altered = installed.alterations(template);
+        if self.request.is_known && !installed.has_guard() {
+            altered.insert(0, format!("the fence of {} is missing from this server", template.boundary));
+        }
+        let is_outdated =
+            |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
+        self.report.voids_proof |=
+            !altered.is_empty() || !installed.missing.is_empty() || installed.tables.iter().any(is_outdated);
+        let examination = &mut self.report.examination;
+        examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
+        examination.guard_altered = altered.first().filter(|_| !self.request.repair).map(|first| {
+            format!("{first}{}. The operator will reinstall the guard", and_more(altered.len() - 1))
+        });
+        Ok(())
+    }
+
+    /// Returns the digest of the privileges. It is read first, so that the poll notices every later change.
+    async fn audit(&mut self) -> Result<String> {
+        let Context { spec, template, .. } = self.context;
+        let (session, examination) = (&mut self.session, &mut self.report.examination);
+        let digest = privileges::digest(session).await?;
+        let own = OwnGrants::read(session).await?;
+        own.require_full_view()?;
+        let privileges = Privileges::read(session).await?;
+        let is_hidden =
+            |table: &&Table| !privileges.has_any(&session.login, Object::Table(&table.name), &["TRIGGER"]);
+        if let Some(Table { name, .. }) = self.installed.tables.iter().find(is_hidden) {
+            // The catalogue hides the triggers, which may well be there.
+            examination.guard_altered = None;
+            return Err(Error::refused(format!(
+                "the operator's user needs TRIGGER on table {name}: apply the output of `fencedlock guard print`"
+            )));
+        }
+        check_users(self.context, &privileges, &session.login)?;
+        let audit = Audit::read(session, spec, &self.installed, &privileges).await?;
+        let findings = audit.evaluate();
+        examination.bypasses = findings.bypasses;
+        examination.bypasses.extend(server_bypasses(session, &self.server, template.has_keys).await?);
+        if audit.is_partial {
+            return Err(Error::catalogue_busy());
+        }
+        self.report.cannot_terminate =
+            blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges).await?;
+        examination.limits.extend(findings.limit);
+        examination.notes.extend(findings.note);
+        examination.not_durable = self.server.not_durable();
+        let failover = self.server.failover_risk();
+        examination
+            .limits
+            .extend(failover.map(|detail| NamedLimit { name: LimitName::FailoverMayForget, detail }));
+        (examination.others, examination.shared) = self.installed.other_guards(session, template).await?;
+        Ok(digest)
+    }
+
+    async fn apply_floor(&mut self) -> Result<()> {
+        let applied = self.installed.row.as_ref().filter(|row| row.has_keys()).map(|row| row.applied_floor);
+        if let Some((floor, applied)) = self.request.moved_by.floor().zip(applied)
+            && floor > applied
+        {
+            keys::apply_floor(self.context, &mut self.session, floor).await?;
+            self.installed = self.context.read(&mut self.session).await?;
+        }
+        Ok(())
+    }
+
+    async fn install(&mut self) -> Result<()> {
+        let (context, session) = (self.context, &mut self.session);
+        let template = &context.template;
+        let owner = self.request.owner.as_ref().filter(|_| !template.has_keys);
+        let result = install::install(context, session, Scope::Everything, owner).await;
+        self.installed = context.read(session).await?;
+        self.apply_floor().await?;
+        result?;
+        self.installed.require_complete()?;
+        // The proof is about this reading of the catalogue, so it must show the complete guard.
+        let installed = &self.installed;
+        installed.tables.iter().try_for_each(Table::require_innodb)?;
+        let unguarded = installed.tables.iter().find(|table| !installed.is_current(template, &table.name));
+        let problem = unguarded.map(|table| format!("table {} has no guard yet", table.name));
+        problem
+            .or_else(|| installed.alterations(template).pop())
+            .map_or(Ok(()), |text| Err(Error::refused(text)))
+    }
+
+    fn identify(&mut self) {
+        let (template, row) = (&self.context.template, self.installed.row.as_ref());
+        let examination = &mut self.report.examination;
+        examination.fence = row.and_then(|row| row.fence(template));
+        examination.guard = template.digest();
+        examination.server = format!(
+            "server {}, fence {}, triggers {}",
+            self.server.identity(),
+            row.map_or("", |row| &row.nonce),
+            &self.installed.trigger_digest(template)[..16]
+        );
+    }
+
+    async fn read_records(&mut self) -> Result<()> {
+        let (context, session) = (self.context, &mut self.session);
+        let (template, examination) = (&context.template, &mut self.report.examination);
+        examination.refused = observed::count(session, template).await?;
+        let last_claim = observed::last_claim(session, template).await?;
+        self.report.last_claim_at = last_claim.as_ref().map(|last| last.at);
+        if template.has_other_writers() && !observed::is_claim_seen(session, template).await? {
+            let detail = "no user in spec.mysql.writerUsers has written with a valid claim yet, so the workers may \
+                          be writing without one as a user in sharedWith: run a worker once";
+            examination.limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail: detail.to_owned() });
+        }
+        if template.mode == GuardMode::Observe {
+            examination.last_refused = observed::last(session, template).await?;
+            self.report.observed_writers = observed::writers(session, template).await?;
+        }
+        let mut cleaned = observed::prune(session, template, last_claim.as_ref()).await;
+        if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
+            cleaned = keys::sweep(context, session).await.and(cleaned);
+            self.report.keys = Some(keys::summary(session, template, row).await?);
+        }
+        examination
+            .notes
+            .extend(cleaned.err().map(|error| format!("expired records were not deleted: {error}")));
+        Ok(())
+    }
+
+    async fn probe(&mut self) -> Result<()> {
+        let (context, session) = (self.context, &mut self.session);
+        // A write that was prepared before the triggers enforced can still commit.
+        if let Some(transaction) = blockers::await_prepared(session).await? {
+            return Err(Error::refused(format!("the proof waits for {transaction}")));
+        }
+        activate::await_replica(session, &context.template).await?;
+        let answers = self.report.examination.answers.insert(ProbeResults::default());
+        probes::on_tables(session, &context.template, &self.installed, answers).await?;
+        canary::prove(context, session, &self.server, answers).await
+    }
+}
+
+/// The ways in which the server's settings and use let a write pass the guard's checks.
+async fn server_bypasses(session: &mut Session, server: &Server, has_keys: bool) -> Result<Vec<Bypass>> {
+    let uses_xa = has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
+    let all = [
+        (
+            server.is_replica(),
+            "this server applies another server's changes, which fire no triggers: point the connection at the \
+             primary, or stop replication into it",
+        ),
+        (
+            uses_xa,
+            "this server has prepared XA transactions since it started, and a take of a key does not wait for \
+             them: stop using XA and restart the server, or give the lock a Lease",
+        ),
+        (
+            server.hides_snapshots(),
+            "with binlog_format MIXED, the guard cannot refuse a snapshot that is older than its claim, so an \
+             update can be lost: set it to ROW, and restart the workers, whose open connections are then refused",
+        ),
+    ];
+    let found = all.into_iter().filter(|(applies, _)| *applies);
+    Ok(found.map(|(_, text)| Bypass { by_writer: false, text: text.to_owned() }).collect())
+}
+
+/// Fails if a declared user does not exist or cannot work with the guard.
+fn check_users(context: &Context, privileges: &Privileges, operator: &str) -> Result<()> {
+    let spec = &context.spec;
+    let writers = spec.writer_users.iter().map(|user| ("writerUsers", user));
+    for (field, user) in writers.chain(spec.shared_with.iter().map(|user| ("sharedWith", user))) {
+        let procedure = QualifiedName::new(SCHEMA, "take_key");
+        let problem = if user == operator {
+            "is the operator's user: give the operator a user of its own"
+        } else if field == "writerUsers" && !privileges.users.contains(user) {
+            "does not exist: give the user name without a host"
+        } else if context.template.has_keys
+            && field == "writerUsers"
+            && !privileges.has_any(user, Object::Routine(&procedure), &["EXECUTE"])
+        {
+            "may not take keys: apply the output of `fencedlock guard print --database-epochs`"
+        } else {
+            continue;
+        };
+        return Err(Error::refused(format!("spec.mysql.{field}: user {user:?} {problem}")));
+    }
+    Ok(())
+}

@@ -1,0 +1,126 @@
+//! Moves the fence of a lock with a Lease.
+
+use std::time::Instant;
+
+use super::{
+    blockers,
+    context::Context,
+    installed::{CLOSED, GuardRow},
+    template::{SCHEMA, Template},
+};
+use crate::{
+    api::GuardMode,
+    backends::mysql::connection::{
+        error::{Error, Result},
+        quote::literal,
+        session::Session,
+    },
+    boundary::{
+        blocked,
+        fence::{Activation, Owner, step},
+    },
+};
+
+/// The statement that raises a fence. It waits for every transaction that the guard has admitted.
+pub(crate) fn statement(template: &Template, epoch: u64, holder: Option<&str>) -> String {
+    set_fence(template, epoch, holder.map(|holder| template.claim(epoch, holder)))
+}
+
+fn set_fence(template: &Template, epoch: u64, claim: Option<String>) -> String {
+    let claim = claim.map_or_else(|| "null".to_owned(), |claim| literal(&claim));
+    format!("update {SCHEMA}.fences set epoch = {epoch}, claim = {claim} where {}", is_below(template, epoch))
+}
+
+fn is_below(template: &Template, epoch: u64) -> String {
+    format!("guard = {} and epoch < {epoch}", template.key())
+}
+
+/// Raises the fence by the rule of [`step`]. Unless it has to move, no owner's transaction is waited for.
+///
+/// A prepared XA transaction may have lost its lock on the fence, and can commit after the fence has moved. The
+/// new claim is therefore stored only afterwards: a snapshot that shows it also shows the former owner's writes.
+pub(crate) async fn move_fence(
+    context: &Context,
+    session: &mut Session,
+    owner: &Owner,
+) -> Result<Activation> {
+    let outcome = blocked::track(
+        &context.shared.blocked,
+        context.template.id.clone(),
+        owner.epoch,
+        |since| async move {
+            let raised = raise(context, session, owner, since).await?;
+            if !matches!(raised, Activation::Activated | Activation::Unchanged) {
+                return Ok(raised);
+            }
+            Ok(open(context, session, owner, since).await?.map_or(raised, Activation::Blocked))
+        },
+    );
+    Ok(outcome.await?)
+}
+
+/// Moves the fence to the owner's epoch, and leaves it closed.
+async fn raise(
+    context: &Context,
+    session: &mut Session,
+    owner: &Owner,
+    since: Instant,
+) -> Result<Activation> {
+    let (template, epoch) = (&context.template, owner.epoch.get());
+    let needed = outcome(session, template, owner).await?;
+    if needed != Activation::Activated {
+        return Ok(needed);
+    }
+    let closed =
+        owner.holder.as_ref().map(|holder| format!("{CLOSED}{}", template.claim(epoch, holder.as_str())));
+    let is_needed = format!("select 1 from {SCHEMA}.fences where {}", is_below(template, epoch));
+    if let Some(blocker) =
+        blockers::run(context, session, &set_fence(template, epoch, closed), &is_needed, since).await?
+    {
+        return Ok(Activation::Blocked(blocker));
+    }
+    match outcome(session, template, owner).await? {
+        Activation::Unchanged => Ok(Activation::Activated),
+        Activation::Activated => Err(Error::refused("the fence did not move")),
+        other => Ok(other),
+    }
+}
+
+/// Admits the owner at a fence that [`raise`] left closed. Returns what it has to wait for, if anything.
+async fn open(
+    context: &Context,
+    session: &mut Session,
+    owner: &Owner,
+    since: Instant,
+) -> Result<Option<String>> {
+    let template = &context.template;
+    if !GuardRow::read(session, template).await?.is_some_and(|row| row.is_closed()) {
+        return Ok(None);
+    }
+    if template.mode == GuardMode::Enforce
+        && let Some(prepared) = blockers::await_prepared(session).await?
+    {
+        return Ok(Some(prepared));
+    }
+    let claim = template.claim(owner.epoch.get(), owner.holder());
+    let is_closed =
+        format!("guard = {} and claim = {}", template.key(), literal(&format!("{CLOSED}{claim}")));
+    let admit = format!("update {SCHEMA}.fences set claim = {} where {is_closed}", literal(&claim));
+    let is_needed = format!("select 1 from {SCHEMA}.fences where {is_closed}");
+    blockers::run(context, session, &admit, &is_needed, since).await
+}
+
+/// The result that an activation would have now.
+async fn outcome(session: &mut Session, template: &Template, owner: &Owner) -> Result<Activation> {
+    let row =
+        GuardRow::read(session, template).await?.ok_or_else(|| Error::refused("the fence is missing"))?;
+    Ok(step(row.fence(template).as_ref(), owner.epoch, owner.holder.as_ref()).0)
+}
+
+/// Commits a write, and so waits until a semi-synchronous replica has everything before it. An earlier
+/// attempt may have moved the fence and timed out while it waited.
+pub(crate) async fn await_replica(session: &mut Session, template: &Template) -> Result<()> {
+    let key = template.key();
+    let write = format!("update {SCHEMA}.guards set activations = activations + 1 where id = {key}");
+    session.run(&template.with_defects(&write)).await
+}

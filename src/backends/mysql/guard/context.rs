@@ -1,0 +1,92 @@
+//! The declaration of a boundary, and the state that the backends of one operator process share.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+use super::{installed::Installed, template::Template};
+use crate::{
+    api::{MySqlBoundary, ShortDuration},
+    backends::mysql::connection::{
+        error::{Error, Result},
+        session::Session,
+        url,
+    },
+    boundary::{
+        access::Connector,
+        blocked::{BlockedActivations, DEFAULT_PATIENCE},
+        error::BackendError,
+    },
+};
+
+/// A digest of the state that was last examined or reported.
+pub(crate) type KnownState = Mutex<Option<String>>;
+
+/// The state that outlives a backend.
+#[derive(Clone, Default)]
+pub(crate) struct SharedState {
+    pub(crate) blocked: BlockedActivations,
+    /// By guard ID, while the boundary is polled.
+    pub(crate) known: Arc<Mutex<HashMap<String, Weak<KnownState>>>>,
+}
+
+/// One boundary, as each operation needs it.
+#[derive(Clone)]
+pub(crate) struct Context {
+    pub(crate) access: Connector,
+    pub(crate) spec: MySqlBoundary,
+    pub(crate) template: Template,
+    pub(crate) uid: String,
+    pub(crate) generation: i64,
+    pub(crate) shared: SharedState,
+}
+
+impl Context {
+    pub(crate) async fn connect(&self) -> Result<Session> {
+        Session::connect(url::options(&self.access).await?).await
+    }
+
+    pub(crate) fn patience(&self) -> Duration {
+        self.spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get)
+    }
+
+    /// The same boundary with or without a fence per key.
+    pub(crate) fn with_keys(&self, has_keys: bool) -> Self {
+        let mut context = self.clone();
+        context.template.has_keys = has_keys;
+        context
+    }
+
+    pub(crate) async fn read(&self, session: &mut Session) -> Result<Installed> {
+        Installed::read(session, &self.template, &self.spec).await
+    }
+
+    /// Fails if this process has an outdated spec or lock, which must not replace the installed guard.
+    pub(crate) async fn require_current(&self, installed: &Installed) -> Result<()> {
+        let name = |qualified: &'_ str| qualified.rsplit('/').next().unwrap_or_default().to_owned();
+        let outdated = |what| Err(Error::from(BackendError::Unreachable(format!("the {what} has changed"))));
+        let record = installed.record();
+        // A restored API server has lost the later generation.
+        if record.uid == self.uid
+            && record.generation > self.generation
+            && !self
+                .access
+                .is_current_generation(&name(&self.template.boundary), &self.uid, self.generation)
+                .await?
+        {
+            return outdated("WriteBoundary");
+        }
+        if installed.has_guard()
+            && installed.has_keys() != self.template.has_keys
+            && self.access.has_database_epochs(&name(&self.template.lock)).await?
+                == Some(!self.template.has_keys)
+        {
+            return outdated("lock's coordinator");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,351 @@
+//! Installs, changes and removes a guard.
+//!
+//! DDL is not transactional, so each step is derived from the catalogue and can be repeated. The order keeps
+//! every intermediate state safe: the fence admits the owner before any trigger reads it, and a new trigger
+//! is created before the one that it replaces is dropped.
+
+use std::collections::BTreeSet;
+
+use super::{
+    activate,
+    context::Context,
+    installed::{GuardRow, Installed, Record, Table, Trigger, unless_missing},
+    keys,
+    template::{SCHEMA, Template, create_trigger},
+};
+use crate::{
+    api::GuardMode,
+    backends::mysql::connection::{
+        error::{BINARY_LOG_NEEDS_SUPER, DUPLICATE_ENTRY, Error, Result, TRIGGER_EXISTS},
+        privileges::{Object, Privileges},
+        quote::{QualifiedName, identifier, list, literal},
+        session::Session,
+    },
+    boundary::{
+        error::BackendError,
+        fence::{Activation, Owner},
+    },
+};
+
+/// How long an installation waits for that of another operator replica, in seconds.
+const LOCK_WAIT: u64 = 5;
+
+/// The part of a guard to install.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// What a grant must wait for. That excludes the canary and tables that a wildcard has newly matched.
+    Activation,
+    Everything,
+}
+
+fn lock_name(template: &Template) -> String {
+    format!("fencedlock install {}", template.id)
+}
+
+/// The statements that create a guard's rows if they are missing. They wait for no owner's transaction.
+pub(crate) fn create_rows(template: &Template) -> String {
+    let (key, boundary, lock) = (template.key(), literal(&template.boundary), literal(&template.lock));
+    format!(
+        "insert ignore into {SCHEMA}.fences (guard) values ({key});\n\
+         insert ignore into {SCHEMA}.guards (id, boundary, lock_name, nonce) values ({key}, {boundary}, {lock}, uuid())"
+    )
+}
+
+/// Installs the guard. With an `owner`, also moves the fence, and installs no trigger unless that succeeds.
+pub(crate) async fn install(
+    context: &Context,
+    session: &mut Session,
+    scope: Scope,
+    owner: Option<&Owner>,
+) -> Result<Option<Activation>> {
+    let lock = lock_name(&context.template);
+    session.lock(&lock, LOCK_WAIT).await?;
+    let result = install_locked(context, session, scope, owner).await;
+    session.unlock(&lock).await.and(result)
+}
+
+async fn install_locked(
+    context: &Context,
+    session: &mut Session,
+    scope: Scope,
+    owner: Option<&Owner>,
+) -> Result<Option<Activation>> {
+    let template = &context.template;
+    let installed = context.read(session).await?;
+    context.require_current(&installed).await?;
+    // DDL on an unrelated table must not delay a takeover.
+    if scope == Scope::Everything || installed.missing.iter().any(|table| table.name != "*") {
+        installed.require_complete()?;
+    }
+    let row = prepare_rows(context, session, &installed).await?;
+    let mut record = Record {
+        uid: context.uid.clone(),
+        generation: context.generation,
+        is_shared: template.is_shared,
+        ..row.record.clone()
+    };
+    record.schemas.extend(installed.tables.iter().map(|table| table.name.schema.clone()));
+    if record.digest != template.digest() {
+        record.digest.clear();
+    }
+    save(session, template, &row.record, &record).await?;
+
+    if template.has_keys {
+        create_procedures(session, template, &installed).await?;
+        keys::enable(context, session, &row).await.map_err(|error| match error.number() {
+            Some(DUPLICATE_ENTRY) => Error::refused("another write boundary issues this lock's epochs"),
+            _ => error,
+        })?;
+    }
+    // An examination moves the fence only if a new trigger would otherwise refuse the owner.
+    let adds_triggers = installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
+    let outcome = match owner.filter(|_| scope == Scope::Activation || adds_triggers) {
+        Some(owner) => Some(activate::move_fence(context, session, owner).await?),
+        None => None,
+    };
+    match (&outcome, scope) {
+        (Some(Activation::Blocked(_) | Activation::Superseded(_)), Scope::Activation) => return Ok(outcome),
+        (Some(Activation::Blocked(by)), _) => {
+            return Err(BackendError::Unreachable(format!("the fence is blocked by {by}")).into());
+        }
+        _ => {}
+    }
+    let before = record.clone();
+    let result = guard_tables(context, session, &installed, scope, &mut record).await;
+    save(session, template, &before, &record).await?;
+    result?;
+    if scope == Scope::Everything && template.mode == GuardMode::Enforce {
+        guard_canaries(session, template, &installed).await?;
+    }
+    Ok(outcome)
+}
+
+/// Creates the guard's tables and rows, and ends the taking of keys if the lock has none.
+async fn prepare_rows(context: &Context, session: &mut Session, installed: &Installed) -> Result<GuardRow> {
+    let template = &context.template;
+    if installed.unusable_own_tables > 0 {
+        session.run(&template.create_tables()).await?;
+    }
+    let is_reusable = |row: &&GuardRow| {
+        !row.is_removed && row.lock == template.lock && (template.has_keys || row.key_lock.is_none())
+    };
+    if let Some(row) = installed.row.as_ref().filter(is_reusable) {
+        return Ok(row.clone());
+    }
+    if installed.row.is_none() {
+        session.run(&create_rows(template)).await?;
+    }
+    let (lock, key) = (literal(&template.lock), template.key());
+    let reset = format!("set is_removed = false, key_lock = null, lock_name = {lock}, nonce = uuid()");
+    session.run(&format!("update {SCHEMA}.guards {reset} where id = {key}")).await?;
+    GuardRow::read(session, template).await?.ok_or_else(|| Error::refused("the fence could not be created"))
+}
+
+async fn save(session: &mut Session, template: &Template, before: &Record, record: &Record) -> Result<()> {
+    if before == record {
+        return Ok(());
+    }
+    let json = literal(&serde_json::to_string(record).map_err(|error| Error::refused(error.to_string()))?);
+    session.run(&format!("update {SCHEMA}.guards set record = {json} where id = {}", template.key())).await
+}
+
+async fn create_procedures(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+    for procedure in template.procedures() {
+        match installed.procedures.get(procedure.name) {
+            Some(Some(body)) if *body == procedure.body => continue,
+            Some(None) => {
+                return Err(Error::refused(format!(
+                    "the operator's user may not read procedure {SCHEMA}.{}: apply the output of `fencedlock guard \
+                     print`",
+                    procedure.name
+                )));
+            }
+            Some(Some(_)) => {
+                session.run(&format!("drop procedure if exists {SCHEMA}.{}", procedure.name)).await?;
+            }
+            None => {}
+        }
+        session.run(&procedure.create()).await?;
+    }
+    Ok(())
+}
+
+/// Gives each table its triggers, and releases the tables that are no longer declared. A busy table does not
+/// keep the others from being guarded.
+async fn guard_tables(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    scope: Scope,
+    record: &mut Record,
+) -> Result<()> {
+    let template = &context.template;
+    if let (_, Some(conflict)) = installed.other_guards(session, template).await? {
+        return Err(Error::refused(conflict));
+    }
+    let was_guarded = record.tables.clone();
+    let is_due = |table: &&Table| {
+        scope == Scope::Everything
+            || !table.is_by_wildcard
+            || was_guarded.contains(&table.name)
+            || installed.triggers_on(&table.name).iter().any(|trigger| trigger.belongs_to(template))
+    };
+    installed.tables.iter().filter(is_due).try_for_each(Table::require_innodb)?;
+    let (mut busy, mut is_upgraded) = (None, true);
+    for Table { name, .. } in installed.tables.iter().filter(is_due) {
+        // A takeover does not wait for the upgrade, which may need an administrator.
+        if scope == Scope::Activation && installed.needs_upgrade(template, name) {
+            is_upgraded = false;
+            continue;
+        }
+        // It may have been skipped with its triggers.
+        if installed.triggers_on(name).is_empty() {
+            installed.require_complete()?;
+        }
+        match guard_table(session, template, installed, name).await {
+            Ok(()) => drop(record.tables.insert(name.clone())),
+            Err(error) if error.is_busy() => drop(busy.get_or_insert(name)),
+            Err(error) => return Err(error),
+        }
+    }
+    if let Some(table) = busy {
+        return Err(Error::refused(format!(
+            "the operator cannot install the guard while an open transaction uses table {table}. It will \
+             retry. Terminate any transaction that stays open"
+        )));
+    }
+    // A skipped table may still have other triggers.
+    if is_upgraded && !installed.is_partial {
+        record.digest = template.digest();
+    }
+    if scope == Scope::Everything {
+        release_tables(context, session, installed, record).await?;
+    }
+    Ok(())
+}
+
+/// Drops the triggers of the tables that the declaration excludes. It goes by their names, because the
+/// catalogue may omit a declared table, as while it is renamed.
+async fn release_tables(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    record: &mut Record,
+) -> Result<()> {
+    // A missing table may have been renamed for a moment, with its triggers.
+    if installed.missing.iter().any(|table| table.name != "*") {
+        return Ok(());
+    }
+    let declared = context.spec.declared();
+    let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
+    for trigger in installed.own_triggers(&context.template).filter(|trigger| !is_declared(&trigger.table)) {
+        change_trigger(session, &trigger.drop_statement()).await?;
+    }
+    // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.
+    let is_expected = |name: &QualifiedName| {
+        installed.tables.iter().any(|table| table.name == *name)
+            || installed.missing.contains(name)
+            || !installed.triggers_on(name).is_empty()
+    };
+    record.tables.retain(|name| is_declared(name) && is_expected(name));
+    record.schemas = declared.names().map(|(schema, _)| schema.to_owned()).collect();
+    Ok(())
+}
+
+/// The canaries, each with its guard.
+pub(crate) fn canaries(template: &Template, operator: &str) -> Vec<(Template, QualifiedName)> {
+    let mut shared = template.canary();
+    shared.shared_with = vec![operator.to_owned()];
+    let shared = template.has_other_writers().then(|| (shared, template.shared_canary_table()));
+    [(template.canary(), template.canary_table())].into_iter().chain(shared).collect()
+}
+
+async fn guard_canaries(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+    for (canary, table) in canaries(template, &session.login) {
+        guard_table(session, &canary, installed, &table).await?;
+    }
+    Ok(())
+}
+
+async fn guard_table(
+    session: &mut Session,
+    template: &Template,
+    installed: &Installed,
+    table: &QualifiedName,
+) -> Result<()> {
+    let body = template.trigger_body(table);
+    let existing = installed.triggers_on(table);
+    for event in installed.unguarded_events(template, table, Some(&body)) {
+        // First, so that a refused write does not reach the application's triggers.
+        let first = existing.iter().find(|trigger| trigger.is_before && trigger.event == event);
+        let first = first.map(|first| first.name.as_str());
+        session.run(&format!("use {}", identifier(&table.schema))).await?;
+        // The catalogue cannot tell which names are free: it hides the triggers of other tables.
+        for name in template.trigger_names(table, event) {
+            match change_trigger(session, &create_trigger(&name, event, &table.name, first, &body)).await {
+                Err(error) if error.number() == Some(TRIGGER_EXISTS) => {}
+                Err(Error::Unsupported(_)) if installed.needs_upgrade(template, table) => {
+                    return Err(Error::refused(format!(
+                        "table {table} has the guard of an earlier release, which can lose updates, and the binary \
+                         log keeps the operator from replacing it: have an administrator apply the output of this \
+                         release's `fencedlock guard print`"
+                    )));
+                }
+                result => {
+                    result?;
+                    break;
+                }
+            }
+        }
+    }
+    let is_obsolete =
+        |trigger: &&Trigger| trigger.belongs_to(template) && (trigger.body != body || !trigger.is_before);
+    for trigger in existing.iter().filter(is_obsolete) {
+        change_trigger(session, &trigger.drop_statement()).await?;
+    }
+    Ok(())
+}
+
+async fn change_trigger(session: &mut Session, statement: &str) -> Result<()> {
+    session.run(statement).await.map_err(|error| {
+        if error.number() != Some(BINARY_LOG_NEEDS_SUPER) {
+            return error;
+        }
+        let manually =
+            if statement.starts_with("drop") { statement } else { "the output of `fencedlock guard print`" };
+        Error::Unsupported(format!(
+            "the server has a binary log, so the operator may not change triggers: set \
+             log_bin_trust_function_creators to 1, or have an administrator run {manually}"
+        ))
+    })
+}
+
+/// Removes a guard, and returns the tables that it guarded. The fence keeps its epoch, and takes of keys
+/// always succeed afterwards.
+pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result<BTreeSet<QualifiedName>> {
+    session.lock(&lock_name(template), LOCK_WAIT).await?;
+    let triggers = Trigger::read(session, "trigger_name like 'fencedlock%'").await?.complete()?;
+    let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
+    // A trigger that this user cannot see would fail every write once the guard's tables are gone.
+    let recorded = GuardRow::read(session, template).await?.map(|row| row.record.tables).unwrap_or_default();
+    let unseen: Vec<_> = recorded.iter().filter(|table| own.iter().all(|t| t.table != **table)).collect();
+    if !unseen.is_empty() {
+        let privileges = Privileges::read(session).await?;
+        let is_hidden = |table: &&_| !privileges.has_itself(&session.login, Object::Table(table), "TRIGGER");
+        if let Some(table) = unseen.into_iter().find(is_hidden) {
+            return Err(Error::refused(format!("this user needs the privilege TRIGGER on table {table}")));
+        }
+    }
+    for trigger in &own {
+        change_trigger(session, &trigger.drop_statement()).await?;
+    }
+    let (key, canary) = (template.key(), template.canary().key());
+    let tables = list(template.own_tables().map(|table| table.quoted()));
+    let sql = format!(
+        "update {SCHEMA}.guards set is_removed = true, record = null where id = {key}; delete from \
+         {SCHEMA}.guards where id = {canary}; delete from {SCHEMA}.fences where guard = {canary}; delete from \
+         {SCHEMA}.key_fences where guard in ({key}, {canary}); drop table if exists {tables}"
+    );
+    unless_missing(session.query(&sql).await)?;
+    Ok(own.iter().map(|trigger| trigger.table.clone()).collect())
+}

@@ -1,0 +1,391 @@
+//! Reads a guard and its tables from the catalogue, and compares them with the declaration.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::template::{EVENTS, SCHEMA, Template, guard_of};
+use crate::{
+    api::MySqlBoundary,
+    backends::mysql::connection::{
+        error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
+        quote::{QualifiedName, list, literal},
+        session::{Listing, Row, Session},
+    },
+    boundary::{fence::Fence, proof::OtherGuard},
+    epoch::{Epoch, Holder},
+    util::digest::hash,
+};
+
+/// The tables that all guards of a server share.
+const COMMON_TABLES: [&str; 4] = ["guards", "fences", "key_fences", "key_extensions"];
+
+/// Precedes a fence's claim until the former owner's prepared transactions have ended. No writer's claim
+/// contains it, so such a fence admits no writer.
+pub(crate) const CLOSED: char = '\n';
+
+/// The progress of the installation, stored with the guard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Record {
+    pub(crate) uid: String,
+    pub(crate) generation: i64,
+    pub(crate) is_shared: bool,
+    /// The schemas that may contain its triggers.
+    pub(crate) schemas: BTreeSet<String>,
+    /// The tables that had all their triggers.
+    pub(crate) tables: BTreeSet<QualifiedName>,
+    /// The digest of the template that all of `tables` had; empty during a change.
+    pub(crate) digest: String,
+}
+
+/// A guard's rows in `guards` and `fences`.
+#[derive(Clone, Debug)]
+pub(crate) struct GuardRow {
+    pub(crate) lock: String,
+    pub(crate) nonce: String,
+    pub(crate) record: Record,
+    /// The lock whose keys can be taken.
+    pub(crate) key_lock: Option<String>,
+    pub(crate) key_writers: String,
+    pub(crate) take_timeout: u64,
+    pub(crate) is_removed: bool,
+    pub(crate) epoch: u64,
+    claim: Option<String>,
+    pub(crate) applied_floor: u64,
+}
+
+impl GuardRow {
+    /// `None` if either row is missing.
+    pub(crate) async fn read(session: &mut Session, template: &Template) -> Result<Option<Self>> {
+        let sql = format!(
+            "select g.lock_name, g.nonce, g.record, g.key_lock, g.key_writers, g.take_timeout, g.is_removed, \
+             f.epoch, f.claim, f.applied_floor from {SCHEMA}.guards g join {SCHEMA}.fences f on f.guard = g.id \
+             where g.id = {}",
+            template.key()
+        );
+        Ok(unless_missing(session.query(&sql).await)?.first().map(|row| Self {
+            lock: row.text(0),
+            nonce: row.text(1),
+            record: serde_json::from_str(&row.text(2)).unwrap_or_default(),
+            key_lock: row.optional(3),
+            key_writers: row.text(4),
+            take_timeout: row.number(5),
+            is_removed: row.flag(6),
+            epoch: row.number(7),
+            claim: row.optional(8),
+            applied_floor: row.number(9),
+        }))
+    }
+
+    pub(crate) const fn has_keys(&self) -> bool {
+        self.key_lock.is_some() && !self.is_removed
+    }
+
+    /// Whether an activation has moved the fence, and has not admitted its holder yet.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.claim.as_deref().is_some_and(|claim| claim.starts_with(CLOSED))
+    }
+
+    pub(crate) fn fence(&self, template: &Template) -> Option<Fence> {
+        let prefix = template.claim(self.epoch, "");
+        let claim = self.claim.as_deref().map(|claim| claim.trim_start_matches(CLOSED));
+        let holder = claim.and_then(|claim| Holder::new(claim.strip_prefix(&prefix)?).ok());
+        Some(Fence { epoch: Epoch::new(self.epoch).ok()?, holder })
+    }
+}
+
+/// Treats a missing table or schema as an empty result.
+pub(crate) fn unless_missing(result: Result<Vec<Row>>) -> Result<Vec<Row>> {
+    match result {
+        Err(error) if matches!(error.number(), Some(UNKNOWN_TABLE | UNKNOWN_SCHEMA)) => Ok(Vec::new()),
+        result => result,
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Trigger {
+    pub(crate) table: QualifiedName,
+    pub(crate) order: u64,
+    pub(crate) name: String,
+    pub(crate) event: String,
+    pub(crate) is_before: bool,
+    pub(crate) body: String,
+    /// Its definer and creation time.
+    origin: String,
+}
+
+impl Trigger {
+    /// Reads the triggers that match a condition. The server shows those on which the user has TRIGGER.
+    pub(crate) async fn read(session: &mut Session, condition: &str) -> Result<Listing<Self>> {
+        let sql = format!(
+            "select event_object_schema, event_object_table, action_order, trigger_name, event_manipulation, \
+             action_timing = 'BEFORE', action_statement, definer, created from information_schema.triggers \
+             where {condition}"
+        );
+        let trigger = |row: &Row| Self {
+            table: QualifiedName::new(row.text(0), row.text(1)),
+            order: row.number(2),
+            name: row.text(3),
+            event: row.text(4),
+            is_before: row.flag(5),
+            body: row.text(6),
+            origin: format!("{} {}", row.text(7), row.text(8)),
+        };
+        let Listing { items, is_partial } = session.list(&sql).await?;
+        Ok(Listing { items: items.iter().map(trigger).collect(), is_partial })
+    }
+
+    pub(crate) fn belongs_to(&self, template: &Template) -> bool {
+        guard_of(&self.name) == Some(&template.id)
+    }
+
+    pub(crate) fn drop_statement(&self) -> String {
+        format!("drop trigger if exists {}", QualifiedName::new(&self.table.schema, &self.name).quoted())
+    }
+}
+
+/// A declared table that exists.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Table {
+    pub(crate) name: QualifiedName,
+    /// `None` for a view, and for a table that the server cannot open.
+    engine: Option<String>,
+    is_view: bool,
+    pub(crate) is_by_wildcard: bool,
+}
+
+impl Table {
+    /// Fails if the table cannot be guarded.
+    pub(crate) fn require_innodb(&self) -> Result<()> {
+        let name = &self.name;
+        Err(Error::Unsupported(match self.engine.as_deref() {
+            Some("InnoDB") => return Ok(()),
+            None if self.is_view => {
+                format!("{name} is a view, which cannot have triggers: declare its tables instead")
+            }
+            None => format!("the server cannot open table {name}: run CHECK TABLE {}", name.quoted()),
+            Some(engine) => format!(
+                "table {name} uses the engine {engine}, not InnoDB with its transactions: ALTER TABLE {} ENGINE = InnoDB",
+                name.quoted()
+            ),
+        }))
+    }
+}
+
+/// The state of one boundary on the server.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Installed {
+    pub(crate) row: Option<GuardRow>,
+    pub(crate) tables: Vec<Table>,
+    /// Declared tables and wildcards that match nothing.
+    pub(crate) missing: Vec<QualifiedName>,
+    /// The triggers of all owners in the guard's schemas, and on its canaries.
+    pub(crate) triggers: BTreeMap<QualifiedName, Vec<Trigger>>,
+    /// The number of the guard's own tables that are missing or not InnoDB.
+    pub(crate) unusable_own_tables: usize,
+    /// The body of each procedure in the guards' schema; `None` if the operator may not read it.
+    pub(crate) procedures: BTreeMap<String, Option<String>>,
+    /// Whether the server skipped a table, so that whatever is absent here may still exist.
+    pub(crate) is_partial: bool,
+}
+
+impl Installed {
+    pub(crate) async fn read(
+        session: &mut Session,
+        template: &Template,
+        spec: &MySqlBoundary,
+    ) -> Result<Self> {
+        let mut installed = Self { row: GuardRow::read(session, template).await?, ..Self::default() };
+        let declared = spec.declared();
+        let mut schemas: BTreeSet<_> = declared.names().map(|(schema, _)| schema.to_owned()).collect();
+        schemas.extend(installed.record().schemas);
+        let mut triggers = Vec::new();
+        // One schema at a time, because MariaDB opens every table of the server for any other condition.
+        for schema in &schemas {
+            let sql = format!(
+                "select table_schema, table_name, engine, table_type = 'VIEW' from information_schema.tables where \
+                 table_schema = {} and table_type <> 'SEQUENCE'",
+                literal(schema)
+            );
+            for row in installed.accept(session.list(&sql).await?) {
+                let name = QualifiedName::new(row.text(0), row.text(1));
+                let (engine, is_view) = (row.optional(2), row.flag(3));
+                let is_by_wildcard = !declared.names().any(|named| named == (&*name.schema, &*name.name));
+                let is_skipped = installed.is_partial && engine.is_none();
+                if declared.includes(&name.schema, &name.name) && !is_skipped && !(is_view && is_by_wildcard)
+                {
+                    installed.tables.push(Table { name, engine, is_view, is_by_wildcard });
+                }
+            }
+            let condition = format!("event_object_schema = {}", literal(schema));
+            triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
+        }
+        for canary in [template.canary_table(), template.shared_canary_table()] {
+            let name = literal(&canary.name);
+            let condition = format!("event_object_schema = '{SCHEMA}' and event_object_table = {name}");
+            triggers.extend(installed.accept(Trigger::read(session, &condition).await?));
+        }
+        installed.tables.sort();
+        installed.tables.dedup();
+        triggers.sort();
+        triggers.dedup();
+        for trigger in triggers {
+            installed.triggers.entry(trigger.table.clone()).or_default().push(trigger);
+        }
+        let exists = |(schema, name): &(&str, &str)| {
+            let mut tables = installed.tables.iter().map(|table| &table.name);
+            tables.any(|table| table.schema == *schema && (table.name == *name || *name == "*"))
+        };
+        let missing = declared.names().filter(|name| !exists(name));
+        installed.missing = missing.map(|(schema, name)| QualifiedName::new(schema, name)).collect();
+        installed.read_own_objects(session, template).await?;
+        Ok(installed)
+    }
+
+    fn accept<T>(&mut self, listing: Listing<T>) -> Vec<T> {
+        self.is_partial |= listing.is_partial;
+        listing.items
+    }
+
+    pub(crate) fn require_complete(&self) -> Result<()> {
+        if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(()) }
+    }
+
+    async fn read_own_objects(&mut self, session: &mut Session, template: &Template) -> Result<()> {
+        let own = template.own_tables().map(|table| table.name);
+        let names: Vec<_> = own.iter().map(String::as_str).chain(COMMON_TABLES).map(literal).collect();
+        let sql = format!(
+            "select 1 from information_schema.tables where table_schema = '{SCHEMA}' and table_name in ({}) and \
+             engine = 'InnoDB'",
+            list(&names)
+        );
+        let usable = self.accept(session.list(&sql).await?);
+        self.unusable_own_tables = names.len().saturating_sub(usable.len());
+        let sql = format!(
+            "select routine_name, routine_definition from information_schema.routines where routine_schema = \
+             '{SCHEMA}'"
+        );
+        self.procedures =
+            session.query(&sql).await?.iter().map(|row| (row.text(0), row.optional(1))).collect();
+        Ok(())
+    }
+
+    pub(crate) fn record(&self) -> Record {
+        self.row.as_ref().map(|row| row.record.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn has_guard(&self) -> bool {
+        self.row.as_ref().is_some_and(|row| !row.is_removed)
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        self.row.as_ref().is_some_and(GuardRow::has_keys)
+    }
+
+    pub(crate) fn triggers_on(&self, table: &QualifiedName) -> &[Trigger] {
+        self.triggers.get(table).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn own_triggers<'a>(&'a self, template: &'a Template) -> impl Iterator<Item = &'a Trigger> {
+        self.triggers.values().flatten().filter(|trigger| trigger.belongs_to(template))
+    }
+
+    /// The events for which a table lacks a trigger of this guard, with this body if one is given.
+    pub(crate) fn unguarded_events(
+        &self,
+        template: &Template,
+        table: &QualifiedName,
+        body: Option<&str>,
+    ) -> Vec<&'static str> {
+        let guards = |trigger: &Trigger| {
+            trigger.belongs_to(template) && trigger.is_before && body.is_none_or(|body| trigger.body == body)
+        };
+        let is_guarded = |event: &str| self.triggers_on(table).iter().any(|t| t.event == event && guards(t));
+        EVENTS.into_iter().filter(|event| !is_guarded(event)).collect()
+    }
+
+    /// Whether a table has exactly the triggers of this template.
+    pub(crate) fn is_current(&self, template: &Template, table: &QualifiedName) -> bool {
+        self.unguarded_events(template, table, Some(&template.trigger_body(table))).is_empty()
+    }
+
+    /// Whether a table has all triggers of the previous release.
+    pub(crate) fn needs_upgrade(&self, template: &Template, table: &QualifiedName) -> bool {
+        self.is_current(&template.previous(), table)
+    }
+
+    /// Describes each change to a guard that was once complete.
+    pub(crate) fn alterations(&self, template: &Template) -> Vec<String> {
+        let record = self.record();
+        let is_same_template = record.digest == template.digest();
+        let mut found = Vec::new();
+        for table in self.tables.iter().map(|table| &table.name).filter(|name| record.tables.contains(name)) {
+            let body = is_same_template.then(|| template.trigger_body(table));
+            if let Some(event) = self.unguarded_events(template, table, body.as_deref()).first() {
+                found.push(format!(
+                    "table {table} was replaced, or its {event} trigger was dropped or changed"
+                ));
+            }
+        }
+        if is_same_template && self.unusable_own_tables > 0 {
+            found.push(format!("a table in schema {SCHEMA} is missing or not InnoDB"));
+        }
+        if is_same_template && template.has_keys {
+            let procedures = template.procedures().into_iter();
+            let changed = procedures.filter(|wanted| match self.procedures.get(wanted.name) {
+                Some(body) => body.as_ref().is_some_and(|body| *body != wanted.body),
+                None => true,
+            });
+            found.extend(changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)));
+        }
+        found
+    }
+
+    /// A digest of the guard's triggers. It changes when one is recreated, even with the same text.
+    pub(crate) fn trigger_digest(&self, template: &Template) -> String {
+        let triggers = self.own_triggers(template);
+        let texts: Vec<_> =
+            triggers.map(|t| format!("{} {} {} {}", t.table, t.name, t.origin, t.body)).collect();
+        hash(texts.iter().map(String::as_str))
+    }
+
+    /// Reads the other guards of the server. Also returns a message if one of them excludes this guard.
+    pub(crate) async fn other_guards(
+        &self,
+        session: &mut Session,
+        template: &Template,
+    ) -> Result<(Vec<OtherGuard>, Option<String>)> {
+        let sql = format!(
+            "select id, boundary, lock_name, record, key_lock from {SCHEMA}.guards where not is_removed and \
+             length(boundary) > 0 and id <> {} order by boundary",
+            template.key()
+        );
+        let (mut others, mut conflict) = (Vec::new(), None);
+        for row in unless_missing(session.query(&sql).await)? {
+            let (id, boundary, lock) = (row.text(0), row.text(1), row.text(2));
+            let record: Record = serde_json::from_str(&row.text(3)).unwrap_or_default();
+            let is_its = |trigger: &Trigger| guard_of(&trigger.name) == Some(&id);
+            let common = self.tables.iter().find(|table| self.triggers_on(&table.name).iter().any(is_its));
+            if template.has_keys && row.text(4) == template.lock {
+                conflict = Some(format!(
+                    "write boundary {boundary} already issues the epochs of lock {lock} on this server: list all \
+                     tables in one boundary, or run fencedlock guard remove for a deleted one"
+                ));
+            } else if let Some(Table { name, .. }) = common
+                && lock != template.lock
+                && !(template.is_shared && record.is_shared)
+            {
+                conflict = Some(format!(
+                    "table {name} has the guard of write boundary {boundary}, for lock {lock}: declare it in \
+                     sharedTables of both, or remove it from one"
+                ));
+            }
+            others.push(OtherGuard {
+                boundary,
+                tables: record.tables.iter().map(ToString::to_string).collect(),
+            });
+        }
+        Ok((others, conflict))
+    }
+}

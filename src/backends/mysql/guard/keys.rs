@@ -1,0 +1,185 @@
+//! Maintains the fences per key of a lock with `epochs: Database`. Workers take them through procedures.
+
+use std::time::{Duration, Instant};
+
+use super::{
+    blockers,
+    context::Context,
+    installed::GuardRow,
+    template::{SCHEMA, Template},
+};
+use crate::{
+    api::{KeyFences, ShortDuration},
+    backends::mysql::connection::{
+        error::{Error, Result},
+        quote::{list, literal},
+        session::Session,
+    },
+    boundary::{blocked, error::BackendError, fence::Activation},
+    epoch::Epoch,
+};
+
+const DEFAULT_RETENTION: Duration = Duration::from_hours(24);
+/// The number of fences that one statement changes.
+const BATCH: usize = 1_000;
+/// The time after which one examination leaves the remaining work to the next.
+const BUDGET: Duration = Duration::from_secs(15);
+/// A take waits this much longer than `patience`, so that the operator can terminate its blockers.
+const TAKE_MARGIN: Duration = Duration::from_secs(30);
+
+/// Lets `writers` take keys. If the guard had no keys before, all earlier claims are voided first.
+pub(crate) async fn enable(context: &Context, session: &mut Session, row: &GuardRow) -> Result<()> {
+    let template = &context.template;
+    if row.key_lock.as_ref() != Some(&template.lock) {
+        let fence = format!("{SCHEMA}.fences");
+        let key = template.key();
+        let close = format!(
+            "update {fence} set epoch = epoch + 1, claim = null where guard = {key} and claim is not null"
+        );
+        let is_open = format!("select 1 from {fence} where guard = {key} and claim is not null");
+        fence_out(context, session, &close, &is_open).await?;
+        // The lock's epochs continue above those of a boundary that this one replaces.
+        let replaced = format!(
+            "select coalesce(max(f.epoch), 0) from {fence} f join {SCHEMA}.guards g on g.id = f.guard where \
+             g.lock_name = {} and g.is_removed",
+            literal(&template.lock)
+        );
+        let issued = session.one(&replaced).await?.number(0);
+        let raise =
+            format!("set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}");
+        session.run(&format!("update {fence} {raise}")).await?;
+        void_claims(context, session, u64::MAX).await?;
+    }
+    let timeout = (context.patience() + TAKE_MARGIN).as_secs();
+    let writers = writer_lines(&template.writers);
+    if row.key_lock.as_ref() != Some(&template.lock)
+        || (row.take_timeout, &row.key_writers) != (timeout, &writers)
+    {
+        session.run(&allow_takes(template, &template.writers, timeout)).await?;
+    }
+    Ok(())
+}
+
+fn writer_lines(writers: &[String]) -> String {
+    format!("\n{}\n", writers.join("\n"))
+}
+
+/// The statements that let `writers` take this guard's keys, in place of a removed guard of the same lock.
+pub(crate) fn allow_takes(template: &Template, writers: &[String], timeout: u64) -> String {
+    let lock = literal(&template.lock);
+    format!(
+        "update {SCHEMA}.guards set key_lock = null where key_lock = {lock} and is_removed; update {SCHEMA}.guards \
+         set key_lock = {lock}, key_writers = {}, take_timeout = {timeout} where id = {}",
+        literal(&writer_lines(writers)),
+        template.key()
+    )
+}
+
+/// Voids every claim and ticket, once for each value of `spec.epochFloor`. It resumes after an interruption.
+pub(crate) async fn apply_floor(context: &Context, session: &mut Session, floor: u64) -> Result<()> {
+    let key = context.template.key();
+    // Assignments see the columns to their left as already changed.
+    let raise = format!(
+        "update {SCHEMA}.fences set epoch = greatest(epoch + 1, {floor}), ticket_floor = epoch, pending_floor = \
+         {floor} where guard = {key} and pending_floor < {floor}; select ticket_floor from {SCHEMA}.fences where \
+         guard = {key}"
+    );
+    let ticket_floor = session.one(&raise).await?.number(0);
+    void_claims(context, session, ticket_floor).await?;
+    let done = format!("set applied_floor = greatest(applied_floor, {floor}) where guard = {key}");
+    session.run(&format!("update {SCHEMA}.fences {done}")).await
+}
+
+/// Voids the claims up to an epoch, and waits for the transactions that they were admitted in.
+async fn void_claims(context: &Context, session: &mut Session, epoch: u64) -> Result<()> {
+    let is_open = format!("guard = {} and epoch <= {epoch} and claim is not null", context.template.key());
+    loop {
+        // By primary key, so that no later owner's fence is locked.
+        let ids = session
+            .query(&format!("select id from {SCHEMA}.key_fences where {is_open} limit {BATCH}"))
+            .await?;
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let rows = format!("id in ({}) and {is_open}", list(ids.iter().map(|row| row.number(0))));
+        let void = format!("update {SCHEMA}.key_fences force index (primary) set claim = null where {rows}");
+        // Another replica may have voided some, and their next owners must not be terminated.
+        let is_needed =
+            format!("select count(*) from {SCHEMA}.key_fences where {rows} having count(*) = {}", ids.len());
+        fence_out(context, session, &void, &is_needed).await?;
+    }
+}
+
+/// Repeats a statement until the former owners' transactions have ended or were terminated.
+async fn fence_out(context: &Context, session: &mut Session, statement: &str, is_needed: &str) -> Result<()> {
+    let started = Instant::now();
+    let any_epoch = Epoch::new(1).map_err(|error| Error::refused(error.to_string()))?;
+    loop {
+        let fence = format!("{} keys", context.template.id);
+        let attempt = blocked::track(&context.shared.blocked, fence, any_epoch, |since| {
+            let running = blockers::run(context, &mut *session, statement, is_needed, since);
+            async { Ok::<_, BackendError>(running.await?.map_or(Activation::Activated, Activation::Blocked)) }
+        });
+        match attempt.await? {
+            Activation::Blocked(_) if started.elapsed() < BUDGET => {}
+            Activation::Blocked(by) => {
+                return Err(Error::refused(format!(
+                    "former owners could not be fenced out: blocked by {by}"
+                )));
+            }
+            _ => return Ok(()),
+        }
+    }
+}
+
+/// Deletes the fences that were neither taken nor extended within `keyRetention`.
+pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()> {
+    let key = context.template.key();
+    let retention = context.spec.key_retention.map_or(DEFAULT_RETENTION, ShortDuration::get);
+    let cutoff = format!("utc_timestamp() - interval {} second", retention.as_secs());
+    let is_expired = format!(
+        "k.guard = {key} and not (k.key_hash <=> unhex(sha2('', 256))) and k.taken_at < {cutoff} and not exists \
+         (select 1 from {SCHEMA}.key_extensions e where e.id = k.id and e.extended_at >= {cutoff})"
+    );
+    let started = Instant::now();
+    while started.elapsed() < BUDGET / 3 {
+        let ids = session
+            .query(&format!("select id from {SCHEMA}.key_fences k where {is_expired} limit {BATCH}"))
+            .await?;
+        if ids.is_empty() {
+            break;
+        }
+        // A write under a deleted fence locks the gap that it left. The new row keeps new keys out of that gap.
+        let lock = format!(
+            "insert into {SCHEMA}.key_fences (guard, taken_at) values ({key}, utc_timestamp()); start transaction; \
+             select id, epoch from {SCHEMA}.key_fences k force index (primary) where id in ({}) and {is_expired} \
+             for update skip locked",
+            list(ids.iter().map(|row| row.number(0)))
+        );
+        let deleted = async {
+            let locked = session.query(&lock).await?;
+            let Some(highest) = locked.iter().map(|row| row.number(1)).max() else { return Ok(0) };
+            let ids = list(locked.iter().map(|row| row.number(0)));
+            let delete = format!(
+                "use {SCHEMA}; delete k from key_fences k force index (primary) where id in ({ids}); delete from \
+                 {SCHEMA}.key_extensions where id in ({ids}); update {SCHEMA}.fences set swept_epoch = \
+                 greatest(swept_epoch, {highest}) where guard = {key}; commit"
+            );
+            session.run(&delete).await.map(|()| locked.len())
+        }
+        .await;
+        session.run("rollback").await?;
+        if deleted? < BATCH {
+            break;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) async fn summary(session: &mut Session, template: &Template, row: &GuardRow) -> Result<KeyFences> {
+    let sql = format!(
+        "select count(*) from {SCHEMA}.key_fences where guard = {} and claim is not null",
+        template.key()
+    );
+    Ok(KeyFences { estimated_count: session.one(&sql).await?.number(0), applied_floor: row.applied_floor })
+}

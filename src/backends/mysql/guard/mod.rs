@@ -1,0 +1,10 @@
+//! Renders, installs and reads the guard, and moves its fence. Start with `template`.
+
+pub(crate) mod activate;
+pub(crate) mod blockers;
+pub(crate) mod context;
+pub(crate) mod install;
+pub(crate) mod installed;
+pub(crate) mod keys;
+pub(crate) mod observed;
+pub(crate) mod template;

@@ -1,0 +1,216 @@
+//! `fencedlock guard` for MySQL: the set-up script and the removal of a guard.
+
+use futures::future::BoxFuture;
+
+use super::{
+    connection::{
+        quote::{QualifiedName, identifier, list, literal},
+        session::{SQL_MODE, Session},
+        url,
+    },
+    guard::{
+        install,
+        template::{EVENTS, SCHEMA, Template, create_trigger},
+    },
+};
+use crate::{
+    api::{GuardMode, MySqlBoundary},
+    boundary::{
+        error::BackendError,
+        manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
+    },
+    util::sql::render,
+};
+
+/// MariaDB ignores the executable comment.
+const GLOBAL_PRIVILEGES: &str = "process, references /*!80029 , xa_recover_admin */";
+/// The administrator of a managed service may not grant ALL.
+const SCHEMA_PRIVILEGES: &str =
+    "select, insert, update, delete, create, drop, trigger, create routine, alter routine, execute";
+
+pub(crate) struct MySqlManualGuard;
+
+impl ManualGuard for MySqlManualGuard {
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
+        let SetupRequest { namespace, boundary, spec, operator, has_database_epochs, worker_role, .. } =
+            *request;
+        let mysql = spec.mysql.as_ref().ok_or("spec.mysql is required")?;
+        if request.is_external_lock && !has_database_epochs {
+            return Err("--external-lock: MySQL needs a Lease or --database-epochs".to_owned());
+        }
+        let names = mysql.declared().names().flat_map(<[&str; 2]>::from);
+        let users = mysql.writer_users.iter().map(String::as_str).chain([operator]).chain(worker_role);
+        let mut names = names.chain(users).chain([namespace, boundary, &spec.lock_ref.name]);
+        // The command-line client interprets these itself.
+        if let Some(name) = names.find(|name| name.contains(|c: char| c.is_control() || c == '\\')) {
+            return Err(format!(
+                "{name:?} has a backslash or control character, so it cannot be in a script"
+            ));
+        }
+        let mode = spec.mode.unwrap_or(GuardMode::Observe);
+        let mut template = Template::named(namespace, boundary, &spec.lock_ref.name).declared(mysql, mode);
+        template.has_keys = has_database_epochs;
+        let header = format!(
+            "-- For WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
+             -- Apply it as an administrator: mysql < FILE. It can be repeated.\n",
+            env!("CARGO_PKG_VERSION")
+        );
+        match worker_role {
+            Some(worker)
+                if split(worker).0 == split(operator).0
+                    || mysql.shared_with.iter().any(|user| user == split(worker).0) =>
+            {
+                Err(format!(
+                    "--worker-role: {worker:?} is the operator's user or in sharedWith: choose a new name"
+                ))
+            }
+            Some(worker) => Ok(header + &worker_user(&template, mysql, worker)),
+            None => Ok(header
+                + &operator_grants(&template, mysql, operator)
+                + &installation(&template, mysql, operator)),
+        }
+    }
+
+    fn accepts_url(&self, url: &str) -> bool {
+        url::SCHEMES.iter().any(|scheme| url.trim().starts_with(scheme))
+    }
+
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
+        Ok(format!(
+            "This removes the guard of {}/{}: any user with write privileges can then write to its tables. First \
+             delete the WriteBoundary; otherwise the operator reinstalls the guard.",
+            request.namespace, request.boundary
+        ))
+    }
+
+    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+        Box::pin(async move {
+            let template = Template::named(request.namespace, request.boundary, "");
+            let removed = async {
+                let mut session =
+                    Session::connect(url::options(&request.connection.clone().into()).await?).await?;
+                install::remove(&mut session, &template).await
+            };
+            let tables = removed.await.map_err(|error| BackendError::from(error).to_string())?;
+            let boundary = &template.boundary;
+            let summary = if tables.is_empty() {
+                format!("no table of this server has a guard of {boundary}")
+            } else {
+                format!(
+                    "removed the guard of {boundary}: any user with write privileges can write to {}",
+                    list(tables)
+                )
+            };
+            Ok(GuardRemoval { summary, warning: None })
+        })
+    }
+}
+
+/// Splits `user@host`. The host defaults to `%`.
+fn split(account: &str) -> (&str, &str) {
+    account.rsplit_once('@').unwrap_or((account, "%"))
+}
+
+fn account((user, host): (&str, &str)) -> String {
+    format!("{}@{}", identifier(user), identifier(host))
+}
+
+/// All tables of a schema. In a grant, its name is a pattern.
+fn whole_schema(schema: &str) -> String {
+    format!("{}.*", identifier(&schema.replace('_', "\\_").replace('%', "\\%")))
+}
+
+/// Grants privileges on the declared tables.
+fn on_tables(spec: &MySqlBoundary, privileges: &str, account: &str) -> String {
+    let grant = |(schema, name)| {
+        let target =
+            if name == "*" { whole_schema(schema) } else { QualifiedName::new(schema, name).quoted() };
+        format!("grant {privileges} on {target} to {account};\n")
+    };
+    spec.declared().names().map(grant).collect()
+}
+
+fn may_take_keys(template: &Template, account: &str) -> String {
+    if template.has_keys { format!("grant execute on {SCHEMA}.* to {account};\n") } else { String::new() }
+}
+
+fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) -> String {
+    let operator = account(split(operator));
+    let writers = spec.writer_users.iter().map(|writer| may_take_keys(template, &account((writer, "%"))));
+    format!(
+        "\n-- The users must exist. Change the host of an account that is not '%'.\n\
+         grant {GLOBAL_PRIVILEGES} on *.* to {operator};\n\
+         grant select on mysql.* to {operator};\n\
+         grant select on performance_schema.* to {operator};\n\
+         grant {SCHEMA_PRIVILEGES} on {SCHEMA}.* to {operator};\n{}{}\n{}",
+        on_tables(spec, "select, insert, update, delete, trigger", &operator),
+        writers.collect::<String>(),
+        render(include_str!("sql/optional_grants.sql"), &[("@operator@", &operator)])
+    )
+}
+
+fn worker_user(template: &Template, spec: &MySqlBoundary, worker: &str) -> String {
+    let worker = account(split(worker));
+    format!(
+        "\n-- The user is locked until you run ALTER USER … IDENTIFIED BY '…' ACCOUNT UNLOCK.\n\
+         create user if not exists {worker} account lock;\n{}{}",
+        on_tables(spec, "select, insert, update, delete", &worker),
+        may_take_keys(template, &worker)
+    )
+}
+
+/// The triggers, for a server on which the operator may not create them.
+fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> String {
+    let named = spec.declared().names().filter(|(_, name)| *name != "*");
+    let mut tables: Vec<_> =
+        named.map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name))).collect();
+    if template.mode == GuardMode::Enforce {
+        tables.extend(install::canaries(template, split(operator).0));
+    }
+    let mut statements = Vec::new();
+    let mut obsolete = Vec::new();
+    for (template, table) in tables {
+        statements.push(format!("use {}", identifier(&table.schema)));
+        let mut other = template.clone();
+        other.mode =
+            if template.mode == GuardMode::Enforce { GuardMode::Observe } else { GuardMode::Enforce };
+        let body = template.trigger_body(&table);
+        let mut current = Vec::new();
+        for event in EVENTS {
+            let name = |of: &Template| of.trigger_names(&table, event).next().unwrap_or_default();
+            current.push(literal(&name(&template)));
+            let create = create_trigger(&name(&template), event, &table.name, None, &body);
+            statements.push(create.replacen("create trigger", "create trigger if not exists", 1));
+            let replaced = [name(&other), name(&other.previous()), name(&template.previous())];
+            statements.extend(replaced.map(|name| format!("drop trigger if exists {name}")));
+        }
+        // Either an earlier version on this table, or the current one on a table that was renamed.
+        obsolete.push(format!(
+            "event_object_schema = {} and locate({}, trigger_name) = 1 and (event_object_table = {}) <> \
+             (trigger_name in ({}))",
+            literal(&table.schema),
+            literal(&template.trigger_prefix()),
+            literal(&table.name),
+            list(current)
+        ));
+    }
+    // DROP TRIGGER cannot be prepared, so the script cannot run it for names that it finds.
+    statements.extend((!obsolete.is_empty()).then(|| {
+        format!(
+            "select concat('drop trigger `', replace(trigger_schema, '`', '``'), '`.', trigger_name, ';') as \
+             `-- Drop these outdated triggers, and apply the script again:` from information_schema.triggers \
+             where {}",
+            obsolete.join("\n  or ")
+        )
+    }));
+    format!(
+        "\n-- The operator does the rest itself, unless a binary log keeps it from creating triggers.\n\
+         -- Only the operator can guard the tables of \"*\".\n\
+         -- A table's other users wait with CREATE TRIGGER, so it fails with error 1205 after a second. Try again.\n\
+         set session lock_wait_timeout = 1;\n\
+         {SQL_MODE};\n{};\n{};\n\ndelimiter $$\n{}\n$$\ndelimiter ;\n",
+        template.create_tables(),
+        install::create_rows(template),
+        statements.join("\n$$\n")
+    )
+}

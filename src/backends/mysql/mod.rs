@@ -1,0 +1,32 @@
+//! The backend for tables of a MySQL or MariaDB server (docs/mysql.md).
+//!
+//! Start with [`MySql`].
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `backend`, `examine` | the backend and its examination |
+//! | `connection` | connect to the primary |
+//! | `guard` | install and read the guard, and move its fence |
+//! | `audit` | audit privileges |
+//! | `proof` | probe the guard |
+//! | `monitor` | detect changes between examinations |
+//! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
+//!
+//! `sql/` holds the templates of installed objects, which are compared with their installed copies.
+//! `sql/previous/` holds the previous release's triggers, which must stay exactly as it wrote them.
+//! `queries/` holds the operator's own queries.
+
+pub(crate) mod audit;
+mod backend;
+mod connection;
+mod examine;
+mod guard;
+pub(super) mod manual_guard;
+mod monitor;
+mod proof;
+pub(crate) mod worker;
+
+pub use backend::MySql;
+pub(crate) use backend::has_outdated_proof;
+pub(super) use guard::context::SharedState;
+pub(super) use guard::template::trigger_prefix;

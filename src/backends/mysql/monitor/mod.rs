@@ -1,0 +1,3 @@
+//! Detects changes between examinations.
+
+pub(crate) mod poll;

@@ -1,0 +1,151 @@
+//! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
+
+use std::{
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use crate::{
+    api::GuardMode,
+    backends::mysql::{
+        connection::{
+            error::{Error, Result},
+            privileges,
+            server::Server,
+            session::Session,
+        },
+        guard::{
+            blockers,
+            context::{Context, KnownState},
+            installed::Installed,
+            observed,
+        },
+    },
+    boundary::{
+        backend::{Change, ChangeCallback, PollCallback},
+        error::BackendError,
+    },
+    util::digest::hash,
+};
+
+const PERIOD: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit a fault.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The result of one check.
+#[derive(Default)]
+struct Snapshot {
+    state: String,
+    epoch: u64,
+    would_refuse: u64,
+    needs_repair: bool,
+}
+
+/// A digest of everything whose change calls for an examination at once.
+async fn state(
+    context: &Context,
+    session: &mut Session,
+    server: &Server,
+    installed: &Installed,
+    privileges: &str,
+) -> Result<String> {
+    let template = &context.template;
+    let is_claim_seen = template.has_other_writers() && observed::is_claim_seen(session, template).await?;
+    let guard = installed.row.as_ref().map(|row| (&row.nonce, &row.key_lock, row.is_removed));
+    let state = (
+        (server.identity(), server.not_durable(), server.failover_risk(), server.is_replica()),
+        (server.hides_snapshots(), server.has_performance_schema(), privileges, installed.is_partial),
+        (&installed.tables, installed.trigger_digest(template), installed.unusable_own_tables, guard),
+        installed.has_keys().then(|| (server.has_used_xa(), &installed.procedures)),
+        is_claim_seen,
+    );
+    Ok(hash([format!("{state:?}").as_str()]))
+}
+
+/// Records the state that an examination evaluates, for the next check to compare with.
+pub(crate) async fn record_examined(
+    context: &Context,
+    session: &mut Session,
+    server: &Server,
+    installed: &Installed,
+    privileges: &str,
+) -> Result<()> {
+    let known = context.shared.known.lock().get(&context.template.id).and_then(Weak::upgrade);
+    if let Some(known) = known {
+        let state = state(context, session, server, installed, privileges).await?;
+        *known.lock() = Some(state);
+    }
+    Ok(())
+}
+
+/// Sets `has_answered` before it reads the catalogue, which can be slow on a healthy server.
+async fn check(context: &Context, has_answered: &mut bool) -> Result<Snapshot> {
+    let session = &mut context.connect().await?;
+    let server = Server::read(session).await?;
+    *has_answered = true;
+    let installed = context.read(session).await?;
+    let context = &context.with_keys(installed.has_keys());
+    let mut would_refuse = 0;
+    if context.template.mode == GuardMode::Observe {
+        would_refuse = observed::count(session, &context.template).await?.unwrap_or_default();
+    } else if installed.has_keys()
+        && let Err(error) = blockers::unblock_takes(context, session).await
+    {
+        tracing::warn!(boundary = context.template.boundary, %error, "cannot terminate the blockers of a take");
+    }
+    let privileges = privileges::digest(session).await?;
+    Ok(Snapshot {
+        state: state(context, session, &server, &installed, &privileges).await?,
+        epoch: installed.row.as_ref().map_or(0, |row| row.epoch),
+        would_refuse,
+        needs_repair: installed
+            .tables
+            .iter()
+            .any(|table| !installed.is_current(&context.template, &table.name)),
+    })
+}
+
+/// Checks one boundary until the future is dropped. Each check connects anew, and so notices a rejected login
+/// or another primary.
+pub(crate) fn follow(
+    context: Context,
+    on_change: ChangeCallback,
+    on_poll: PollCallback,
+) -> impl Future<Output = ()> {
+    let known = Arc::<KnownState>::default();
+    {
+        let mut all = context.shared.known.lock();
+        all.retain(|_, state| state.strong_count() > 0);
+        all.insert(context.template.id.clone(), Arc::downgrade(&known));
+    }
+    async move {
+        let (mut epoch, mut reported_count, mut reported_at) = (0, 0, Instant::now());
+        let mut ticks = tokio::time::interval(PERIOD);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            let mut has_answered = false;
+            let result = tokio::time::timeout(TIMEOUT, check(&context, &mut has_answered)).await;
+            let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(TIMEOUT))));
+            let snapshot = match result.map_err(BackendError::from) {
+                Ok(snapshot) => snapshot,
+                Err(BackendError::Refused(state)) => Snapshot { state, ..Snapshot::default() },
+                // An outage is no evidence about the guard.
+                Err(error) => {
+                    on_poll(if has_answered { Ok(()) } else { Err(error) });
+                    continue;
+                }
+            };
+            on_poll(Ok(()));
+            let has_changed = known.lock().replace(snapshot.state.clone()) != Some(snapshot.state);
+            let may_refresh = reported_at.elapsed() >= REFRESH_INTERVAL;
+            let is_counted = snapshot.would_refuse != reported_count && (reported_count == 0 || may_refresh);
+            if has_changed || snapshot.epoch < epoch || is_counted || snapshot.needs_repair && may_refresh {
+                (reported_count, reported_at) = (snapshot.would_refuse, Instant::now());
+                on_change(Change::Guard);
+            }
+            epoch = snapshot.epoch;
+        }
+    }
+}

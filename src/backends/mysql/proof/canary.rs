@@ -1,0 +1,374 @@
+//! Runs the script of a proof on a table of the operator's own, behind the same triggers.
+
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+
+use super::probes::set_claim;
+use crate::{
+    api::{Contract, WritesPerEpoch},
+    backends::mysql::{
+        connection::{
+            error::{Error, INVALID_TAKE, NO_CLAIM, NOT_OWNER, Result, STALE_TICKET},
+            quote::{QualifiedName, literal},
+            server::Server,
+            session::Session,
+        },
+        guard::{
+            activate, blockers,
+            context::Context,
+            install,
+            installed::GuardRow,
+            keys,
+            template::{OLD_SNAPSHOT, SCHEMA, Template},
+        },
+    },
+    boundary::{
+        error::BackendError,
+        proof::{
+            ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeResults, Profile,
+            run::{self, Canary, RaceResult, Write, WriteResponse},
+            script::{Claim, Race, Step, Via, WriteKind, script},
+        },
+    },
+};
+
+pub(crate) const PROFILE: Profile = Profile {
+    contract: Contract::AfterActivation,
+    writes: WritesPerEpoch::Many,
+    claim: ClaimForm::Text,
+    names_holder: true,
+    judges: GuardScope::Everything,
+    stays_on_connection: true,
+};
+
+/// With `innodb_snapshot_isolation`, MariaDB fails a locking read of a row that is newer than the snapshot.
+const ROW_CHANGED: u16 = 1020;
+const BEGIN_SNAPSHOT: &str =
+    "set transaction isolation level repeatable read; start transaction with consistent snapshot";
+/// How long a proof waits for that of another operator replica, in seconds.
+const LOCK_WAIT: u64 = 10;
+
+/// Runs all probes on the canary. Results are added as they come, so an error loses none.
+pub(crate) async fn prove(
+    context: &Context,
+    session: &mut Session,
+    server: &Server,
+    answers: &mut ProbeResults,
+) -> Result<()> {
+    let mut context = context.clone();
+    context.template = context.template.canary();
+    session.lock(&format!("fencedlock canary {}", context.template.id), LOCK_WAIT).await?;
+    let held = session.another().await?;
+    let table = context.template.canary_table();
+    let mut canary = MySqlCanary { context: &context, table, control: session, held, issued: Vec::new() };
+    let mut steps = script(&PROFILE);
+    steps.retain(|step| !matches!(step, Step::Write { probe: Probe::CleanConnection, .. }));
+    let reason = "the claim is a session variable, which the client must clear";
+    answers.add(Probe::CleanConnection, Outcome::NotApplicable(reason.to_owned()));
+    answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
+    canary.probe_variants(answers).await?;
+    // The audit reports such a server, with the remedy.
+    if !server.hides_snapshots() {
+        answers.add(Probe::RaceRefused, canary.probe_old_snapshot().await?);
+    }
+    Ok(())
+}
+
+struct MySqlCanary<'a> {
+    context: &'a Context,
+    table: QualifiedName,
+    control: &'a mut Session,
+    /// The former owner's session.
+    held: Session,
+    /// With keys, the holder that the server chose for each scripted epoch and holder.
+    issued: Vec<(String, &'static str, String)>,
+}
+
+impl MySqlCanary<'_> {
+    const fn template(&self) -> &Template {
+        &self.context.template
+    }
+
+    fn claim(&self, claim: &Claim) -> Option<String> {
+        let Claim::Made { foreign, epoch, holder, .. } = claim else { return None };
+        // The server's choice for this epoch, or else its latest.
+        let issued = self.issued.iter().filter(|(_, scripted, _)| scripted == holder);
+        let holder = issued.max_by_key(|(number, ..)| number == epoch).map_or(holder, |(.., chosen)| chosen);
+        Some(format!("{}{}", if *foreign { "other-" } else { "" }, self.template().claim(epoch, holder)))
+    }
+
+    fn upsert(table: &QualifiedName, marker: &str) -> String {
+        format!(
+            "insert into {} values (1, {marker}) on duplicate key update marker = values(marker)",
+            table.quoted()
+        )
+    }
+
+    /// Empties the canary, and resets its fence. It deletes as an owner instead of using TRUNCATE: if that fails
+    /// on a full disk, MariaDB cannot recover from a crash that follows.
+    async fn clear(&mut self) -> Result<()> {
+        self.reset_fence().await?;
+        if self.marker().await?.is_some() {
+            let claim = set_claim(Some(&self.new_owner(1).await?));
+            match self.control.run(&format!("{claim}; delete from {}", self.table.quoted())).await {
+                // The probes report a guard that refuses its owner.
+                Ok(()) | Err(Error::Server { number: NO_CLAIM | NOT_OWNER, .. }) => {}
+                Err(error) => return Err(error),
+            }
+            self.reset_fence().await?;
+        }
+        Ok(())
+    }
+
+    async fn reset_fence(&mut self) -> Result<()> {
+        let template = &self.context.template;
+        if GuardRow::read(self.control, template).await?.is_none() {
+            self.control.run(&install::create_rows(template)).await?;
+        }
+        let key = template.key();
+        let reset = format!(
+            "update {SCHEMA}.fences set epoch = 0, claim = null, ticket_floor = 0, pending_floor = 0 where \
+             guard = {key}; update {SCHEMA}.key_fences set epoch = 0, claim = null where guard = {key} and \
+             key_hash = unhex(sha2('', 256))"
+        );
+        self.control.run(&reset).await?;
+        if template.has_keys {
+            let allow = keys::allow_takes(template, std::slice::from_ref(&self.control.login), 1);
+            self.control.run(&allow).await?;
+        }
+        Ok(())
+    }
+
+    fn take(&self, ticket: u64) -> String {
+        format!("call {SCHEMA}.take_key({}, {ticket}, '')", literal(&self.template().lock))
+    }
+
+    /// Moves the fence as the operator or a worker would. Returns false if it waited for a write in vain.
+    async fn try_activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<bool> {
+        let template = &self.context.template;
+        if !template.has_keys {
+            return blockers::attempt(self.control, &activate::statement(template, epoch, holder)).await;
+        }
+        let Some(holder) = holder else {
+            return keys::apply_floor(self.context, self.control, epoch).await.map(|()| true);
+        };
+        let ticket = format!(
+            "update {SCHEMA}.fences set epoch = {epoch} - 1 where guard = {}; call {SCHEMA}.ticket({})",
+            template.key(),
+            literal(&template.lock)
+        );
+        let ticket = self.control.one(&ticket).await?.number(0);
+        let claim = match self.control.one(&self.take(ticket)).await {
+            Err(error) if error.is_busy() => return Ok(false),
+            taken => taken?.text(0),
+        };
+        self.issued.push((
+            epoch.to_string(),
+            holder,
+            claim.rsplit('@').next().unwrap_or_default().to_owned(),
+        ));
+        Ok(true)
+    }
+
+    async fn must_activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<()> {
+        if self.try_activate(epoch, holder).await? {
+            return Ok(());
+        }
+        Err(BackendError::Unreachable("another session holds the canary's fence".to_owned()).into())
+    }
+
+    async fn marker(&mut self) -> Result<Option<String>> {
+        let rows = self.control.query(&format!("select marker from {}", self.table.quoted())).await?;
+        Ok(rows.first().map(|row| row.text(0)))
+    }
+
+    async fn attempt(&mut self, write: Write<'_>) -> Result<WriteResponse> {
+        let marker = literal(write.marker);
+        if write.via == Via::HeldOpen {
+            return classify(
+                self.held.run(&format!("set @marker = {marker}; execute held using @marker")).await,
+            );
+        }
+        let statement = match write.kind {
+            WriteKind::Upsert => Self::upsert(&self.table, &marker),
+            WriteKind::Delete => format!("delete from {}", self.table.quoted()),
+        };
+        classify(
+            self.control
+                .run(&format!("{}; {statement}", set_claim(self.claim(write.claim).as_deref())))
+                .await,
+        )
+    }
+
+    async fn run_race(
+        &mut self,
+        old: &Claim,
+        next: (u64, &'static str),
+        race: Race,
+        marker: &str,
+    ) -> Result<RaceResult> {
+        let claim = set_claim(self.claim(old).as_deref());
+        let write = Self::upsert(&self.table, &literal(marker));
+        let (begin, finish) = match race {
+            Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
+            Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
+        };
+        self.held.run(&format!("{claim}; {begin}")).await?;
+        let has_returned = self.try_activate(next.0, Some(next.1)).await?;
+        let had_landed = self.marker().await?.as_deref() == Some(marker);
+        let answer = match self.held.run(&finish).await {
+            Err(Error::Server { number: ROW_CHANGED, message }) => WriteResponse::Rejected(message),
+            result => classify(result)?,
+        };
+        self.held.run("rollback").await?;
+        let landed = self.marker().await?.as_deref() == Some(marker);
+        if !has_returned {
+            self.must_activate(next.0, Some(next.1)).await?;
+        }
+        Ok(RaceResult {
+            landed_by_activation: if has_returned { had_landed } else { landed },
+            landed,
+            answer,
+        })
+    }
+
+    /// Moves the fence, and returns the claim that it admits.
+    async fn new_owner(&mut self, epoch: u64) -> Result<String> {
+        self.must_activate(epoch, Some("probe")).await?;
+        let made =
+            Claim::Made { foreign: false, epoch: epoch.to_string(), holder: "probe".into(), sequence: 0 };
+        Ok(self.claim(&made).unwrap_or_default())
+    }
+
+    /// Writes as the new owner, in a transaction that cannot see the last writes of the former one.
+    async fn probe_old_snapshot(&mut self) -> Result<Outcome> {
+        let description = "a write of the new owner whose snapshot is older than its claim";
+        self.held.run(BEGIN_SNAPSHOT).await?;
+        let claim = set_claim(Some(&self.new_owner(3).await?));
+        let result = self.held.run(&format!("{claim}; {}", Self::upsert(&self.table, "'snapshot'"))).await;
+        self.held.run("rollback").await?;
+        Ok(match result {
+            Ok(()) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
+            Err(Error::Server { number: NOT_OWNER, message }) if message == OLD_SNAPSHOT => Outcome::Passed,
+            Err(Error::Server { number: ROW_CHANGED, .. }) => Outcome::Passed,
+            Err(error) => Outcome::Inconclusive(format!("{description}: {error}")),
+        })
+    }
+
+    /// Probes what the script has no steps for: several claims, users in `sharedWith`, and tickets.
+    async fn probe_variants(&mut self, answers: &mut ProbeResults) -> Result<()> {
+        self.clear().await?;
+        let mut claims = Vec::new();
+        for epoch in [1, 2] {
+            claims.push(self.new_owner(epoch).await?);
+        }
+        let (stale, current) = (claims[0].as_str(), claims[1].as_str());
+        let write = |table: &QualifiedName, claim: Option<&str>| {
+            format!("{}; {}", set_claim(claim), Self::upsert(table, "'variant'"))
+        };
+        let (with_foreign, with_stale) =
+            (format!("other/lock=1@a\n{current}"), format!("{current}\n{stale}"));
+        let mut cases = vec![
+            (
+                Probe::CurrentAccepted,
+                "a write that also claims another lock",
+                write(&self.table, Some(&with_foreign)),
+                None,
+            ),
+            (
+                Probe::StaleRefused,
+                "a write under two epochs",
+                write(&self.table, Some(&with_stale)),
+                Some(NOT_OWNER),
+            ),
+        ];
+        if self.template().has_other_writers() {
+            let shared = self.template().shared_canary_table();
+            cases.extend([
+                (Probe::CurrentAccepted, "a shared write without a claim", write(&shared, None), None),
+                (
+                    Probe::StaleRefused,
+                    "a shared write with a stale claim",
+                    write(&shared, Some(stale)),
+                    Some(NOT_OWNER),
+                ),
+            ]);
+        }
+        if self.template().has_keys {
+            cases.extend([
+                (Probe::AncientRefused, "a take with a stale ticket", self.take(1), Some(STALE_TICKET)),
+                (
+                    Probe::EnormousRefused,
+                    "a take with an invented ticket",
+                    self.take(1 << 40),
+                    Some(INVALID_TAKE),
+                ),
+            ]);
+        }
+        for (probe, description, sql, expected) in cases {
+            let outcome = match (self.control.run(&sql).await, expected) {
+                (Ok(()), None) => Outcome::Passed,
+                (Ok(()), Some(_)) => {
+                    Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted"))
+                }
+                (Err(error), Some(_)) if error.number() == expected => Outcome::Passed,
+                (Err(error), None) if matches!(error.number(), Some(NO_CLAIM | NOT_OWNER)) => {
+                    Outcome::Failed(ProbeFailure::Refused, format!("{description} was refused: {error}"))
+                }
+                (Err(error), _) => Outcome::Inconclusive(format!("{description}: {error}")),
+            };
+            answers.add(probe, outcome);
+        }
+        Ok(())
+    }
+}
+
+/// Only the guard's own two errors are a refusal.
+fn classify(result: Result<()>) -> Result<WriteResponse> {
+    match result {
+        Ok(()) => Ok(WriteResponse::Accepted),
+        Err(Error::Server { number: NO_CLAIM | NOT_OWNER, message }) => Ok(WriteResponse::Rejected(message)),
+        Err(error @ Error::Server { .. }) => Ok(WriteResponse::Unclear(error.to_string())),
+        Err(error) => Err(error),
+    }
+}
+
+type Pending<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
+
+impl Canary for MySqlCanary<'_> {
+    fn reset(&mut self) -> Pending<'_, ()> {
+        self.clear().err_into().boxed()
+    }
+
+    fn activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Pending<'_, ()> {
+        self.must_activate(epoch, holder).err_into().boxed()
+    }
+
+    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> Pending<'a, ()> {
+        // Prepared, so that a plan that was made before the activation is used after it.
+        let sql = format!(
+            "{}; prepare held from '{}'; set @marker = {}; execute held using @marker",
+            set_claim(self.claim(claim).as_deref()),
+            Self::upsert(&self.table, "?"),
+            literal(marker)
+        );
+        async move { Ok(self.held.run(&sql).await?) }.boxed()
+    }
+
+    fn write<'a>(&'a mut self, write: Write<'a>) -> Pending<'a, WriteResponse> {
+        self.attempt(write).err_into().boxed()
+    }
+
+    fn stored(&mut self) -> Pending<'_, Option<String>> {
+        self.marker().err_into().boxed()
+    }
+
+    fn race<'a>(
+        &'a mut self,
+        old: &'a Claim,
+        next: (u64, &'static str),
+        race: Race,
+        marker: &'a str,
+    ) -> Pending<'a, RaceResult> {
+        self.run_race(old, next, race, marker).err_into().boxed()
+    }
+}

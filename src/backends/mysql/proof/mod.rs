@@ -1,0 +1,4 @@
+//! Probes the guard. Start with `canary`.
+
+pub(crate) mod canary;
+pub(crate) mod probes;

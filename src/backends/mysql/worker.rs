@@ -1,0 +1,43 @@
+//! Passes the claim to the `mysql` and `mariadb` command-line clients, through an option file.
+
+use std::{env, fs, io, path::PathBuf};
+
+use tempfile::TempDir;
+
+use crate::{boundary::worker_command::WorkerCommand, util::digest::hex};
+
+/// The variables that name the folder of an option file. MariaDB's clients prefer the first.
+const HOMES: [&str; 2] = ["MARIADB_HOME", "MYSQL_HOME"];
+
+/// Makes the command's MySQL clients send the claim. The returned folder must outlive the command.
+pub(crate) fn add_claim(command: &mut WorkerCommand, claim: &str) -> Option<TempDir> {
+    match write_option_file(claim) {
+        Ok(folder) => {
+            for home in HOMES {
+                command.set(home, folder.path());
+            }
+            Some(folder)
+        }
+        Err(error) => {
+            command.warnings.push(format!(
+                "the mysql client will have no claim, because its option file cannot be written: {error}. Set \
+                 TMPDIR to a writable folder"
+            ));
+            None
+        }
+    }
+}
+
+fn write_option_file(claim: &str) -> io::Result<TempDir> {
+    let folder = tempfile::Builder::new().prefix("fencedlock-").tempdir()?;
+    let previous = HOMES.iter().find_map(env::var_os).map(|home| PathBuf::from(home).join("my.cnf"));
+    let include = previous.filter(|file| file.is_file()).map(|file| format!("!include {}\n", file.display()));
+    // Not under [client], because the dump tools reject the option.
+    let options = format!(
+        "{}[mysql]\ninit-command=\"set @fencedlock_claim = x'{}'\"\n",
+        include.unwrap_or_default(),
+        hex(claim.as_bytes())
+    );
+    fs::write(folder.path().join("my.cnf"), options)?;
+    Ok(folder)
+}

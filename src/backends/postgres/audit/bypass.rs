@@ -1,0 +1,335 @@
+//! Finds bypasses of a managed guard in the catalogue: role privileges, code that runs as another role, and
+//! writes that do not fire the guard. The pure function [`findings`] evaluates them.
+
+use postgres_protocol::escape::escape_identifier;
+use tokio_postgres::{Row, types::Oid};
+
+use crate::{
+    api::PostgresBoundary,
+    backends::postgres::{
+        connection::session::{Session, is_transient},
+        guard::{
+            installed::InstalledGuard,
+            names::{CHECK_KEY, CONDITION, SCHEMA, SWEEP, TAKE, TAKE_KEY},
+            tables::GuardedTable,
+            template::GuardTemplate,
+        },
+    },
+    boundary::{
+        error::BackendError,
+        proof::Bypass,
+        report::ExamineError,
+        write_access::{self, IndirectWrite, RolePrivilege, WriteAccess},
+    },
+    util::sql::render,
+};
+
+/// A subquery for the roles that can log in or still have a session: NOLOGIN terminates none. Reading
+/// `usesysid` needs no privilege.
+const LOGINS: &str =
+    "(select oid from pg_roles where rolcanlogin or oid in (select usesysid from pg_stat_activity))";
+
+/// Returns the bypasses that the boundary does not exempt, each with its fix.
+pub(crate) fn findings(access: &WriteAccess, spec: &PostgresBoundary) -> Vec<Bypass> {
+    let exempt = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    write_access::bypasses(access, &exempt, |role| {
+        format!(
+            "ALTER ROLE {} NOLOGIN and terminate its sessions, or accept it: spec.postgres.exemptRoles: \
+             [{{role: {role:?}, reason: …}}]",
+            escape_identifier(role)
+        )
+    })
+}
+
+/// Lists bypasses and other findings in a fixed order.
+pub(crate) fn sorted_texts(bypasses: &[Bypass], others: impl IntoIterator<Item = String>) -> Vec<String> {
+    let mut texts: Vec<_> = bypasses.iter().map(|bypass| format!("{bypass:?}")).chain(others).collect();
+    texts.sort_unstable();
+    texts
+}
+
+/// Renders a query that uses the placeholders `@membership@` and `@logins@`.
+pub(crate) fn role_query(template: &str) -> String {
+    privilege_query(template, "")
+}
+
+/// Like [`role_query`], and also fills in `@privileges@`: a query for rows of role and description.
+pub(crate) fn privilege_query(template: &str, privileges: &str) -> String {
+    let membership = include_str!("../queries/bypass/membership.sql");
+    render(template, &[("@membership@", membership), ("@logins@", LOGINS), ("@privileges@", privileges)])
+}
+
+pub(crate) fn role_privilege(row: &Row) -> RolePrivilege {
+    RolePrivilege {
+        actor: row.get("actor"),
+        via: row.get("via"),
+        description: row.get("description"),
+        is_writer: row.get("is_writer"),
+    }
+}
+
+/// The results of the audit's queries that are the same for every boundary, and scan large catalogues.
+pub(crate) struct DatabaseFacts {
+    /// The query for the privileges that bypass a guard on this server's version.
+    bypassing_privileges: String,
+    /// The SECURITY DEFINER functions, except those of the system and of guards.
+    definers: Vec<Oid>,
+    session_defaults: Vec<Row>,
+    trusted_roles: Vec<String>,
+}
+
+impl DatabaseFacts {
+    pub(crate) async fn read(session: &Session) -> Result<Self, BackendError> {
+        let row =
+            session.prepared_one(include_str!("../queries/bypass/database_facts.sql"), &[&SCHEMA]).await?;
+        let parts = [
+            (0, include_str!("../queries/bypass/privileges.sql")),
+            (150_000, include_str!("../queries/bypass/privileges_15.sql")),
+            (160_000, include_str!("../queries/bypass/privileges_16.sql")),
+        ];
+        Ok(Self {
+            bypassing_privileges: parts
+                .into_iter()
+                .filter(|(since, _)| session.server_version >= *since)
+                .map(|(_, sql)| sql)
+                .collect(),
+            definers: row.get("definers"),
+            session_defaults: session
+                .prepared(include_str!("../queries/bypass/session_defaults.sql"), &[])
+                .await?,
+            trusted_roles: row.get("trusted_roles"),
+        })
+    }
+}
+
+/// Reads privileges and indirect write paths. `write_grants` is a query like `privileges.sql` that adds roles
+/// whose SECURITY DEFINER functions are bypasses.
+pub(crate) async fn read(
+    session: &Session,
+    facts: &DatabaseFacts,
+    template: &GuardTemplate,
+    spec: &PostgresBoundary,
+    installed: &InstalledGuard,
+    write_grants: Option<&str>,
+) -> Result<WriteAccess, BackendError> {
+    let bypassing = &facts.bypassing_privileges;
+    let tables: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
+    let names = &template.names;
+    let fence: Vec<_> = ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen", "last_claim"]
+        .map(|object| names.plain(object))
+        .to_vec();
+    let functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
+        .map(|object| names.plain(object))
+        .to_vec();
+    let writers = &spec.writer_roles;
+    check_roles(session, "writerRoles", writers).await?;
+    check_roles(session, "sharedWith", &spec.shared_with).await?;
+    let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
+
+    let sql = privilege_query(include_str!("../queries/bypass/privileged_roles.sql"), bypassing);
+    let rows = session.prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, writers, &takes]).await?;
+    let privileges = rows.iter().map(role_privilege).collect();
+
+    let of_definers = match write_grants {
+        Some(write_grants) => format!("{bypassing} union all {write_grants}"),
+        None => bypassing.clone(),
+    };
+    let mut indirect_writes =
+        security_definers(session, &facts.definers, &of_definers, (&tables, &fence, &functions), spec)
+            .await?;
+    indirect_writes.extend(unchecked_writes(session, &tables).await?);
+    indirect_writes.extend(session_defaults(facts, &names.claim_prefix(), writers));
+    indirect_writes.extend(unguarded_parents(session, installed, writers).await?);
+    indirect_writes.extend(foreign_partitions(installed));
+    let trusted_roles = facts.trusted_roles.iter().cloned().collect();
+    Ok(WriteAccess { privileges, indirect_writes, trusted_roles })
+}
+
+/// Classifies the failure of a bypass or durability audit. One that the server refuses must not leave the
+/// last result in force.
+pub(crate) fn audit_failed(error: BackendError) -> ExamineError {
+    if is_transient(&error) { error.into() } else { ExamineError::VoidsProof(error) }
+}
+
+/// Fails unless the roles of a field exist, and the probes can write as them.
+async fn check_roles(session: &Session, field: &str, roles: &[String]) -> Result<(), BackendError> {
+    if roles.is_empty() {
+        return Ok(());
+    }
+    let sql = include_str!("../queries/bypass/writer_roles.sql");
+    for row in session.prepared(sql, &[&roles]).await? {
+        let name: String = row.get("name");
+        let position: i64 = row.get("ordinal");
+        let is_missing: bool = row.get("is_missing");
+        let is_member: bool = row.get("is_member");
+        let field = format!("spec.postgres.{field}[{}]", position - 1);
+        if is_missing {
+            return Err(BackendError::Refused(format!(
+                "{field}: there is no role {name:?}: create it, or correct the name"
+            )));
+        }
+        if !is_member {
+            return Err(BackendError::Refused(format!(
+                "{field}: the operator's role cannot become {name:?}, so it cannot test that role: GRANT \
+                 {name} TO the operator's role"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Finds functions that run as a role which can bypass the guard, except those in `exemptFunctions`.
+async fn security_definers(
+    session: &Session,
+    definers: &[Oid],
+    privileges: &str,
+    (tables, fence, functions): (&[Oid], &[String], &[String]),
+    spec: &PostgresBoundary,
+) -> Result<Vec<IndirectWrite>, BackendError> {
+    if definers.is_empty() {
+        return Ok(Vec::new());
+    }
+    let sql = privilege_query(include_str!("../queries/bypass/security_definers.sql"), privileges);
+    let rows = session
+        .prepared(&sql, &[&tables, &SCHEMA, &fence, &functions, &spec.writer_roles, &definers])
+        .await?;
+    let is_exempt = |signature: &str| spec.exempt_functions.iter().any(|exempt| exempt.function == signature);
+    Ok(rows
+        .iter()
+        .filter(|row| !is_exempt(row.get("signature")))
+        .map(|row| {
+            let signature: String = row.get("signature");
+            let function: String = row.get("function");
+            let owner: String = row.get("owner");
+            let writer: Option<String> = row.get("writer");
+            let other: Option<String> = row.get("other");
+            let by_writer = writer.is_some();
+            let subject =
+                writer.or(other).map_or_else(|| "other functions".to_owned(), |role| format!("{role:?}"));
+            let text = format!(
+                "SECURITY DEFINER function {function} runs as {owner:?}, which can bypass the guard, and \
+                 {subject} may use it: give it another owner, revoke EXECUTE, or accept it: \
+                 spec.postgres.exemptFunctions: [{{function: {signature:?}, reason: …}}]"
+            );
+            IndirectWrite { text, runs_as: Some(owner), by_writer }
+        })
+        .collect())
+}
+
+/// Writes that fire no statement trigger, or that a rule redirects.
+async fn unchecked_writes(session: &Session, tables: &[Oid]) -> Result<Vec<IndirectWrite>, BackendError> {
+    let sql = include_str!("../queries/bypass/unchecked_writes.sql");
+    let rows = session.prepared(sql, &[&tables]).await?;
+    Ok(rows
+        .iter()
+        .map(|row| IndirectWrite { text: row.get("message"), runs_as: None, by_writer: true })
+        .collect())
+}
+
+/// Finds settings that bypass the guard: a default claim for every session of a role, or a replication role.
+fn session_defaults(facts: &DatabaseFacts, claim_prefix: &str, writers: &[String]) -> Vec<IndirectWrite> {
+    facts
+        .session_defaults
+        .iter()
+        .filter(|row| row.get("concerns_every_lock") || row.get::<_, &str>("text").contains(claim_prefix))
+        .map(|row| {
+            let scope: String = row.get("scope");
+            let role: Option<String> = row.get("role");
+            let text: String = row.get("text");
+            let name = text.split('=').next().unwrap_or_default();
+            let by_writer = role.is_none_or(|role| writers.contains(&role));
+            IndirectWrite {
+                text: format!(
+                    "{scope} sets {name} for every session, regardless of the lock's owner: reset it"
+                ),
+                runs_as: None,
+                by_writer,
+            }
+        })
+        .collect()
+}
+
+/// Partitions on other servers.
+fn foreign_partitions(installed: &InstalledGuard) -> impl Iterator<Item = IndirectWrite> {
+    installed.tables.iter().filter(|table| table.kind == 'f').map(|table| {
+        let text = format!(
+            "{} is a foreign table, and its server accepts writes from other clients: detach it \
+                     from the table",
+            table.name
+        );
+        IndirectWrite { text, runs_as: None, by_writer: false }
+    })
+}
+
+/// Partitions that were added after the managed guard and that a role can write to directly.
+pub(crate) async fn unguarded_partitions(
+    session: &Session,
+    installed: &InstalledGuard,
+    writers: &[String],
+) -> Result<Vec<IndirectWrite>, BackendError> {
+    // Partitions of a table that is new itself get their trigger together with it. Under a wildcard, a new
+    // partition counts as not covered, like a new table.
+    let guarded: Vec<_> =
+        installed.tables.iter().filter(|t| t.is_root && t.trigger.is_some()).map(|t| t.spec_index).collect();
+    let unguarded: Vec<Oid> = installed
+        .tables
+        .iter()
+        .filter(|t| {
+            t.kind != 'f' && !t.is_by_wildcard && t.trigger.is_none() && guarded.contains(&t.spec_index)
+        })
+        .map(|t| t.oid)
+        .collect();
+    if unguarded.is_empty() {
+        return Ok(Vec::new());
+    }
+    let sql = role_query(include_str!("../queries/bypass/direct_writers.sql"));
+    let rows = session.prepared(&sql, &[&unguarded, &writers, &session.user]).await?;
+    Ok(rows
+        .iter()
+        .map(|row| {
+            let table: String = row.get("name");
+            let by_writer: bool = row.get("by_writer");
+            let role: String = row.get("role");
+            let text = format!(
+                "{table} was added after the guard and has no trigger yet, and role {role:?} may write to \
+                 it directly: the operator adds the trigger"
+            );
+            IndirectWrite { text, runs_as: None, by_writer }
+        })
+        .collect())
+}
+
+/// Whether a writer may write directly to one of the tables.
+pub(crate) async fn may_write(
+    session: &Session,
+    tables: &[&GuardedTable],
+    writers: &[String],
+) -> Result<bool, BackendError> {
+    let tables: Vec<Oid> = tables.iter().map(|table| table.oid).collect();
+    let sql = include_str!("../queries/bypass/may_write.sql");
+    Ok(session.query_one(sql, &[&tables, &writers]).await?.get("may_write"))
+}
+
+/// Parents of guarded tables that are not guarded themselves: a statement fires the triggers of the table
+/// that it names.
+async fn unguarded_parents(
+    session: &Session,
+    installed: &InstalledGuard,
+    writers: &[String],
+) -> Result<Vec<IndirectWrite>, BackendError> {
+    let guarded: Vec<Oid> = installed.tables.iter().map(|table| table.oid).collect();
+    let sql = include_str!("../queries/bypass/unguarded_parents.sql");
+    let rows = session.prepared(sql, &[&guarded, &writers]).await?;
+    Ok(rows
+        .iter()
+        .map(|row| {
+            let parent: String = row.get("parent");
+            let by_writer: bool = row.get("by_writer");
+            let text = format!(
+                "{parent} is the parent of a guarded table, and writes to it fire no trigger: list \
+                 {parent} in spec.postgres.tables or sharedTables"
+            );
+            IndirectWrite { text, runs_as: None, by_writer }
+        })
+        .collect())
+}

@@ -1,0 +1,7 @@
+//! Audits privileges and durability. Start with `bypass`.
+
+pub(crate) mod bypass;
+pub(crate) mod catalogue;
+pub(crate) mod server;
+pub(crate) mod sharing;
+pub(crate) mod standbys;

@@ -1,0 +1,116 @@
+//! Identifies the server, database and tables of a proof, and checks their durability.
+
+use tokio_postgres::Row;
+
+use super::standbys;
+use crate::{
+    backends::postgres::{
+        connection::{catch, session::Session},
+        guard::installed::InstalledGuard,
+    },
+    boundary::{error::BackendError, proof::NamedLimit},
+    util::digest::hash,
+};
+
+/// The server's identity and durability.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ServerState {
+    /// Its identity together with the database's, the fence's and the tables'.
+    pub(crate) identity: String,
+    /// Why the fence may be lost.
+    pub(crate) not_durable: Option<String>,
+    /// Limits caused by a possible failover.
+    pub(crate) limits: Vec<NamedLimit>,
+    /// Informational notes for the user.
+    pub(crate) notes: Vec<String>,
+    /// The part that is the same for every boundary.
+    pub(crate) risks: Risks,
+}
+
+/// The ways in which the server may lose a commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Risks {
+    in_crash: bool,
+    in_failover: bool,
+}
+
+/// Reads only the risks, which can change without a trace in the catalogue.
+pub(crate) async fn risks(session: &Session) -> Result<Risks, BackendError> {
+    let row = session.prepared_one(include_str!("../queries/server.sql"), &[]).await?;
+    let in_failover = !standbys::failover_limits(session).await?.is_empty();
+    Ok(Risks { in_crash: unsafe_setting(&row).is_some(), in_failover })
+}
+
+/// Describes the first setting under which a crash may lose a commit.
+fn unsafe_setting(server: &Row) -> Option<String> {
+    let settings = [
+        ("fsync", ""),
+        ("full_page_writes", ""),
+        ("synchronous_commit", " (server, database or the operator's role)"),
+    ];
+    let (name, scope) = settings.into_iter().find(|(name, _)| server.get::<_, &str>(*name) == "off")?;
+    Some(format!("{name}{scope} is off, so a crash may roll back the fence: turn it on"))
+}
+
+pub(crate) async fn inspect(
+    session: &Session,
+    installed: &InstalledGuard,
+) -> Result<ServerState, BackendError> {
+    let (timeline, timeline_note) = timeline(session).await?;
+    let row = session.prepared_one(include_str!("../queries/server.sql"), &[]).await?;
+    let system: String = row.get("system");
+    let database: u32 = row.get("database");
+    let record = installed.record.as_ref();
+    let (fence, nonce) = record.map_or((0, ""), |record| (record.oid, record.nonce.as_str()));
+    let tables: Vec<_> = installed
+        .tables
+        .iter()
+        .map(|table| format!("{}:{}", table.oid, table.trigger.as_ref().map_or(0, |t| t.oid)))
+        .collect();
+    let tables = hash(tables.iter().map(String::as_str));
+    let identity = format!(
+        "system {system}, timeline {timeline}, database {database}, fence {fence} {nonce}, tables {}",
+        &tables[..16]
+    );
+    let limits = standbys::failover_limits(session).await?;
+    let setting = unsafe_setting(&row);
+    let risks = Risks { in_crash: setting.is_some(), in_failover: !limits.is_empty() };
+    let not_durable = setting.or_else(|| {
+        let record = record?;
+        let table = if record.is_unlogged { "fence table" } else { "table of the keys' fences" };
+        (record.is_unlogged || record.keys.is_some_and(|keys| keys.is_unlogged))
+            .then(|| format!("the {table} is UNLOGGED, so a crash empties it: run ALTER TABLE … SET LOGGED"))
+    });
+    let prepared: i32 = row.get("max_prepared");
+    let note = format!(
+        "max_prepared_transactions is {prepared}, and a former owner's prepared transaction must be \
+         resolved manually"
+    );
+    let notes = (prepared > 0).then_some(note).into_iter().chain(timeline_note).collect();
+    Ok(ServerState { identity, not_durable, limits, notes, risks })
+}
+
+/// Returns the timeline, which changes on failover, and a note if it is uncertain: a hosted server may refuse
+/// the query.
+async fn timeline(session: &Session) -> Result<(String, Option<String>), BackendError> {
+    let refused =
+        match catch::evaluate(session, "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)").await? {
+            Ok(timeline) => return Ok((timeline, None)),
+            Err(refused) => refused,
+        };
+    // The control file knows of a new timeline only after the first checkpoint on it.
+    let from_checkpoint =
+        catch::evaluate(session, "(select lpad(to_hex(timeline_id), 8, '0') from pg_control_checkpoint())")
+            .await?;
+    let (timeline, noticed) = match from_checkpoint {
+        Ok(timeline) => (timeline, "at its first checkpoint"),
+        Err(_) => ("unknown".to_owned(), "only if the fence decreases"),
+    };
+    Ok((
+        timeline,
+        Some(format!(
+            "the server does not expose its timeline ({refused}), so the operator detects a failover \
+             {noticed}"
+        )),
+    ))
+}

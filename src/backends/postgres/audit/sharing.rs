@@ -1,0 +1,183 @@
+//! Finds out which declared roles can write without a claim, through `sharedWith` or as a table's owner. Such a
+//! role is a limit that can be accepted, not a bypass: many applications have only one role.
+
+use postgres_protocol::escape::escape_identifier;
+use tokio_postgres::types::Oid;
+
+use super::bypass;
+use crate::{
+    api::{LimitName, PostgresBoundary},
+    backends::postgres::{
+        connection::session::Session,
+        guard::{
+            installed::{FenceRecord, InstalledGuard},
+            template::GuardTemplate,
+        },
+    },
+    boundary::{
+        error::BackendError,
+        proof::NamedLimit,
+        write_access::{IndirectWrite, WriteAccess},
+    },
+    util::text::and_more,
+};
+
+/// The remedy for `UnclaimedWritesPass`.
+const OWN_ROLE: &str = "give the workers a role of their own (fencedlock guard print --worker-role NAME), or \
+                        accept the limit in spec.riskAcceptance.covers";
+
+/// A writer that is, or can become, a role in `sharedWith`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct SharingWriter {
+    role: String,
+    shared: String,
+    /// Whether the guard counts it as that role without SET ROLE.
+    is_inherited: bool,
+}
+
+/// A role in `writerRoles` or `sharedWith` that owns a guarded table, or is a member of its owner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct OwningRole {
+    role: String,
+    owner: String,
+    table: String,
+}
+
+/// The ways in which declared roles can write without a claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Sharing {
+    writers: Vec<SharingWriter>,
+    owners: Vec<OwningRole>,
+}
+
+impl Sharing {
+    pub(crate) async fn read(
+        session: &Session,
+        spec: &PostgresBoundary,
+        installed: &InstalledGuard,
+    ) -> Result<Self, BackendError> {
+        let declared = declared_roles(spec);
+        let rows = session
+            .prepared(include_str!("../queries/owning_roles.sql"), &[&oids(installed), &declared])
+            .await?;
+        let owners = rows
+            .iter()
+            .map(|row| OwningRole { role: row.get("role"), owner: row.get("owner"), table: row.get("name") })
+            .collect();
+        Ok(Self { writers: sharing_writers(session, spec).await?, owners })
+    }
+
+    /// Whether the guard admits this writer role's writes without a claim.
+    pub(crate) fn admits_unclaimed(&self, writer: &str) -> bool {
+        self.writers.iter().any(|sharing| sharing.role == writer && sharing.is_inherited)
+    }
+
+    /// The limit `UnclaimedWritesPass`, if it applies.
+    pub(crate) fn limit(&self, spec: &PostgresBoundary) -> Option<NamedLimit> {
+        let shared = self.writers.iter().find(|writer| writer.is_inherited).map(|writer| {
+            let SharingWriter { role, shared, .. } = writer;
+            let through = if role == shared { String::new() } else { format!(" through role {shared:?}") };
+            format!("writer {role:?} is in sharedWith{through}, so a write that loses its claim is admitted")
+        });
+        let owning = self.owners.iter().find(|owning| spec.writer_roles.contains(&owning.role));
+        let cause = shared.or_else(|| {
+            owning.map(|OwningRole { role, table, .. }| {
+                format!("writer {role:?} owns table {table}, so it can disable the guard and write without a claim")
+            })
+        })?;
+        Some(NamedLimit { name: LimitName::UnclaimedWritesPass, detail: format!("{cause}: {OWN_ROLE}") })
+    }
+
+    /// Removes the privileges of declared roles that own a table: they add nothing to the ownership, which
+    /// `sharedWith` or the limit already accounts for. A function that lends them to a writer remains a bypass,
+    /// unless the limit applies. Adds the writers that can switch to a shared role.
+    pub(crate) fn adjust(&self, spec: &PostgresBoundary, access: &mut WriteAccess) {
+        let owns = |role: &str| self.owners.iter().any(|owning| owning.role == role);
+        access
+            .privileges
+            .retain(|privilege| !(owns(&privilege.actor) || !privilege.is_writer && owns(&privilege.via)));
+        let is_limited = self.limit(spec).is_some();
+        access.indirect_writes.retain(|write| {
+            let is_owner = |role: &str| owns(role) || self.owners.iter().any(|owning| owning.owner == role);
+            write.by_writer && !is_limited || !write.runs_as.as_deref().is_some_and(is_owner)
+        });
+        let switching =
+            self.writers.iter().filter(|writer| !self.admits_unclaimed(&writer.role) && !owns(&writer.role));
+        access.indirect_writes.extend(switching.map(|SharingWriter { role, shared, .. }| IndirectWrite {
+            text: format!(
+                "writer {role:?} can SET ROLE to {shared:?}, which is in sharedWith and needs no claim: REVOKE {} \
+                 FROM {}",
+                escape_identifier(shared),
+                escape_identifier(role)
+            ),
+            runs_as: None,
+            by_writer: true,
+        }));
+    }
+}
+
+/// The writers that are, or can become, a role in `sharedWith`.
+async fn sharing_writers(
+    session: &Session,
+    spec: &PostgresBoundary,
+) -> Result<Vec<SharingWriter>, BackendError> {
+    if spec.shared_with.is_empty() {
+        return Ok(Vec::new());
+    }
+    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let sql = bypass::role_query(include_str!("../queries/sharing_writers.sql"));
+    let rows = session.prepared(&sql, &[&spec.writer_roles, &spec.shared_with, &exempt]).await?;
+    Ok(rows
+        .iter()
+        .map(|row| SharingWriter {
+            role: row.get("role"),
+            shared: row.get("shared"),
+            is_inherited: row.get("is_inherited"),
+        })
+        .collect())
+}
+
+/// The limit `NoClaimSeen`, if it applies. Without it, an application that never sets a claim and writes as a
+/// role in `sharedWith` would be `Enforced` beside an unused writer role.
+pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> Option<NamedLimit> {
+    let is_seen = record.claim_seen == Some(template.layout.writers_hash());
+    (template.has_other_writers() && !is_seen).then(|| NamedLimit {
+        name: LimitName::NoClaimSeen,
+        detail:
+            "no role in spec.postgres.writerRoles has written with a valid claim yet, so the workers may \
+                 be writing without one as a role in sharedWith: run a worker once"
+                .to_owned(),
+    })
+}
+
+/// A note that names the logins which may write shared tables, and which the guard refuses.
+pub(crate) async fn unlisted_writers(
+    session: &Session,
+    spec: &PostgresBoundary,
+    installed: &InstalledGuard,
+) -> Result<Option<String>, BackendError> {
+    const MAX_NAMED: usize = 3;
+    if spec.shared_tables.is_empty() {
+        return Ok(None);
+    }
+    let sql = include_str!("../queries/unlisted_writers.sql");
+    let rows = session.prepared(sql, &[&oids(installed), &declared_roles(spec)]).await?;
+    let named: Vec<_> =
+        rows.iter().take(MAX_NAMED).map(|row| format!("{:?}", row.get::<_, &str>("role"))).collect();
+    Ok((!named.is_empty()).then(|| {
+        format!(
+            "mode Enforce refuses the writes of role {}{}: add each role that needs no claim to \
+             spec.postgres.sharedWith",
+            named.join(", "),
+            and_more(rows.len() - named.len())
+        )
+    }))
+}
+
+pub(crate) fn declared_roles(spec: &PostgresBoundary) -> Vec<&str> {
+    spec.writer_roles.iter().chain(&spec.shared_with).map(String::as_str).collect()
+}
+
+pub(crate) fn oids(installed: &InstalledGuard) -> Vec<Oid> {
+    installed.tables.iter().map(|table| table.oid).collect()
+}

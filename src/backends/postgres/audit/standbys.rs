@@ -1,0 +1,183 @@
+//! Finds standbys that could be promoted without the last activation. The pure function [`lagging_standby`]
+//! evaluates them.
+
+use crate::{
+    api::LimitName,
+    backends::postgres::connection::session::Session,
+    boundary::{error::BackendError, proof::NamedLimit},
+};
+
+/// A replication client of the primary.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct ReplicationClient {
+    name: String,
+    /// `pg_stat_replication.sync_state`; `None` where this role may not see it.
+    sync: Option<String>,
+    /// Whether it cannot be promoted: a logical subscriber, a running base backup, or a client that only
+    /// stores WAL.
+    is_unpromotable: bool,
+}
+
+/// Returns the limit `FailoverMayForget` if a standby could be promoted without the last activation.
+pub(crate) async fn failover_limits(session: &Session) -> Result<Vec<NamedLimit>, BackendError> {
+    let sql = include_str!("../queries/replication_clients.sql");
+    let rows = session.prepared(sql, &[]).await?;
+    let receivers: Vec<_> = rows
+        .iter()
+        .map(|row| ReplicationClient {
+            name: row.get("name"),
+            sync: row.get("sync_state"),
+            is_unpromotable: row.get("is_unpromotable"),
+        })
+        .collect();
+    let settings = "select current_setting('synchronous_standby_names') as names, \
+                    current_setting('cluster_name') as own";
+    let settings = session.prepared_one(settings, &[]).await?;
+    let limit = |detail| NamedLimit { name: LimitName::FailoverMayForget, detail };
+    Ok(lagging_standby(settings.get("names"), settings.get("own"), &receivers)
+        .map(limit)
+        .into_iter()
+        .collect())
+}
+
+/// Returns the first standby that may lack a commit, with the reason. `names` is `synchronous_standby_names`;
+/// `own_name` is this server's name in it, if all servers share one list.
+fn lagging_standby(names: &str, own_name: &str, receivers: &[ReplicationClient]) -> Option<String> {
+    let has_state = |receiver: &&ReplicationClient, state: &str| receiver.sync.as_deref() == Some(state);
+    let connected = receivers.iter().filter(|receiver| has_state(receiver, "quorum")).count();
+    let StandbyNames { is_quorum, needed, mut listed } = StandbyNames::parse(names).unwrap_or_default();
+    listed.retain(|name| !name.eq_ignore_ascii_case(own_name));
+    let is_any = listed.iter().any(|name| name == "*");
+    let candidates = if is_any { connected } else { connected.max(listed.len()) };
+    let reason = |receiver: &ReplicationClient| {
+        match receiver.sync.as_deref() {
+        _ if receiver.is_unpromotable => None,
+        Some("sync") => None,
+        Some("quorum") if needed >= candidates => None,
+        Some("quorum") => Some(format!(
+            "is one of {candidates}, of which {needed} must confirm a commit (synchronous_standby_names)"
+        )),
+        Some("potential") => Some("is only next in line to be synchronous".to_owned()),
+        Some("disconnected") => Some("is disconnected (its replication slot is inactive)".to_owned()),
+        Some(_) => Some("is asynchronous".to_owned()),
+        None => Some(
+            "may be asynchronous (grant pg_read_all_stats or pg_monitor to the operator's role so that it can \
+             check)"
+                .to_owned(),
+        ),
+    }
+    };
+    // The next in line takes the place of a standby that has disconnected, and commits continue without it.
+    let replaced = || {
+        let is_connected =
+            |name: &str| receivers.iter().any(|receiver| receiver.name.eq_ignore_ascii_case(name));
+        let name = listed.iter().find(|name| *name != "*" && !is_connected(name))?;
+        (!is_quorum && listed.len() > needed).then(|| {
+            (name, "is disconnected, and no commit waits for it (synchronous_standby_names)".to_owned())
+        })
+    };
+    let lagging =
+        receivers.iter().find_map(|receiver| reason(receiver).map(|reason| (&receiver.name, reason)));
+    let (name, reason) = lagging.or_else(replaced)?;
+    Some(format!("standby {name:?} {reason}, so it may lack the last activation when it is promoted"))
+}
+
+/// The setting `synchronous_standby_names`.
+#[derive(Default)]
+struct StandbyNames {
+    /// Whether any of the listed standbys may confirm a commit, instead of the first that are connected.
+    is_quorum: bool,
+    /// The number of standbys that must confirm a commit.
+    needed: usize,
+    listed: Vec<String>,
+}
+
+impl StandbyNames {
+    /// Parses `ANY n (name, …)`, `[FIRST] n (name, …)` or `name, …`.
+    fn parse(names: &str) -> Option<Self> {
+        let (method, list) = match names.split_once('(').filter(|(method, _)| !method.contains('"')) {
+            Some((method, list)) => (method.to_ascii_lowercase(), list.trim_end().strip_suffix(')')?),
+            None => ("1".to_owned(), names),
+        };
+        // A name in quotes may hold commas, and a quote that is written twice.
+        let mut listed = vec![String::new()];
+        let mut is_quoted = false;
+        for c in list.chars() {
+            match c {
+                '"' => is_quoted = !is_quoted,
+                ',' if !is_quoted => listed.push(String::new()),
+                c if c.is_whitespace() && !is_quoted => {}
+                c => listed.last_mut()?.push(c),
+            }
+        }
+        let needed = method.split_whitespace().next_back()?.parse().ok()?;
+        Some(Self { is_quorum: method.contains("any"), needed, listed })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn standbys_that_may_lack_the_last_activation_are_reported() {
+        let standby = |name: &str, sync: &str| ReplicationClient {
+            name: name.into(),
+            sync: Some(sync.into()),
+            is_unpromotable: false,
+        };
+        let other =
+            |name: &str, sync: &str| ReplicationClient { is_unpromotable: true, ..standby(name, sync) };
+        for (names, receivers, expected) in [
+            ("", vec![], None),
+            ("", vec![standby("a", "async")], Some("\"a\" is asynchronous")),
+            ("", vec![other("debezium", "async"), other("pg_basebackup", "async")], None),
+            ("", vec![standby("a_slot", "disconnected")], Some("is disconnected")),
+            ("a", vec![standby("a", "sync")], None),
+            (
+                "FIRST 1 (a, b)",
+                vec![standby("a", "sync"), standby("b", "potential")],
+                Some("\"b\" is only next"),
+            ),
+            ("2 (a, b)", vec![standby("a", "sync"), standby("b", "sync")], None),
+            ("a, b", vec![standby("b", "sync")], Some("\"a\" is disconnected, and no commit")),
+            ("FIRST 1 (a, B)", vec![standby("a", "sync")], Some("\"B\" is disconnected")),
+            ("first 1 (own, A)", vec![standby("a", "sync")], None),
+            ("*", vec![standby("a", "sync")], None),
+            ("ANY 1 (a)", vec![standby("a", "quorum")], None),
+            ("any 2 (a, b)", vec![standby("a", "quorum"), standby("b", "quorum")], None),
+            (
+                "ANY 1 (a, b)",
+                vec![standby("a", "quorum"), standby("b", "quorum")],
+                Some("\"a\" is one of 2, of which 1 must"),
+            ),
+            // The other standby is disconnected, and would return without the activation.
+            ("ANY 1 (a, b)", vec![standby("a", "quorum")], Some("is one of 2")),
+            // Each server has the same list, and is in it itself.
+            ("ANY 1 (\"Own\", a)", vec![standby("a", "quorum")], None),
+            ("ANY 1 (\"x,\"\"y\", \"b c\")", vec![standby("b c", "quorum")], Some("is one of 2")),
+            ("ANY 1 (*)", vec![standby("a", "quorum")], None),
+            // The client that only stores WAL may be the one that confirmed the commit.
+            (
+                "ANY 1 (*)",
+                vec![standby("a", "quorum"), other("pg_receivewal", "quorum")],
+                Some("\"a\" is one of 2"),
+            ),
+            ("ANY 1 (a)", vec![standby("a", "quorum"), standby("a", "quorum")], Some("is one of 2")),
+            (
+                "ANY 2 (a, b)",
+                vec![standby("a", "quorum"), standby("b", "quorum"), standby("c", "async")],
+                Some("\"c\" is asynchronous"),
+            ),
+        ] {
+            let finding = lagging_standby(names, "own", &receivers);
+            assert_eq!(finding.is_some(), expected.is_some(), "{names} {receivers:?}: {finding:?}");
+            assert!(
+                finding.as_ref().is_none_or(|text| text.contains(expected.unwrap_or_default())),
+                "{names}: {finding:?}"
+            );
+        }
+        let hidden = ReplicationClient { name: "?".into(), ..ReplicationClient::default() };
+        assert!(lagging_standby("", "", &[hidden]).unwrap().contains("pg_read_all_stats"));
+    }
+}

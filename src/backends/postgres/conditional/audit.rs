@@ -1,0 +1,74 @@
+//! Audits the privileges around a conditional update, for examinations and polls.
+
+use futures::{FutureExt, future::BoxFuture};
+
+use super::{other_writers, table};
+use crate::{
+    api::{ConditionalUpdate, WritesPerEpoch},
+    backends::postgres::{
+        audit::bypass::{self, DatabaseFacts},
+        connection::session::Session,
+        guard::installed::InstalledGuard,
+        monitor::snapshot::{Auditor, PolledBoundary},
+    },
+    boundary::{error::BackendError, proof::Bypass},
+    verdict::statement::{self, Statement},
+};
+
+/// The ways to write without the statement, or to lose its write.
+pub(super) struct Audit {
+    pub(super) bypasses: Vec<Bypass>,
+    /// The writer roles that may set any epoch.
+    pub(super) epoch_writers: Vec<String>,
+    /// Why a crash could lose a writer's commit.
+    pub(super) not_durable: Option<String>,
+}
+
+impl Audit {
+    pub(super) async fn read(
+        session: &Session,
+        facts: &DatabaseFacts,
+        PolledBoundary { template, spec, .. }: &PolledBoundary,
+        installed: &InstalledGuard,
+        (statement, fence_column): (&Statement, &str),
+    ) -> Result<Self, BackendError> {
+        let mut access =
+            bypass::read(session, facts, template, spec, installed, Some(other_writers::WRITE_GRANTS))
+                .await?;
+        let paths = other_writers::read(session, &installed.tables, statement, fence_column, spec).await?;
+        access.privileges.extend(paths.others);
+        access.indirect_writes.extend(paths.indirect_writes);
+        let mut bypasses = paths.excess;
+        bypasses.extend(bypass::findings(&access, spec));
+        let not_durable = table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
+        Ok(Self { bypasses, epoch_writers: paths.epoch_writers, not_durable })
+    }
+
+    /// The findings as polls compare them.
+    pub(super) fn findings(&self) -> Vec<String> {
+        bypass::sorted_texts(&self.bypasses, self.epoch_writers.iter().chain(&self.not_durable).cloned())
+    }
+}
+
+pub(super) struct StatementAuditor {
+    pub(super) declared: ConditionalUpdate,
+    pub(super) writes: WritesPerEpoch,
+}
+
+impl Auditor for StatementAuditor {
+    fn findings<'a>(
+        &'a self,
+        session: &'a Session,
+        facts: &'a DatabaseFacts,
+        subject: &'a PolledBoundary,
+        installed: &'a InstalledGuard,
+    ) -> BoxFuture<'a, Result<Vec<String>, BackendError>> {
+        async move {
+            let statement = statement::parse(&self.declared, &subject.spec.tables, self.writes)
+                .map_err(|reason| BackendError::Refused(reason.to_string()))?;
+            let update = (&statement, self.declared.fence_column.as_str());
+            Ok(Audit::read(session, facts, subject, installed, update).await?.findings())
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,323 @@
+//! The `Backend` implementation for an application's own conditional update.
+
+use std::{fmt, sync::Arc};
+
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use tokio::time::Instant;
+
+use super::{
+    audit::{Audit, StatementAuditor},
+    canary::{PreparedSession, RowCanary},
+    copy, explain,
+    row::{CanaryRow, field_error},
+    table,
+};
+use crate::{
+    api::{ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch},
+    backends::postgres::{
+        audit::{bypass, server},
+        connection::session::{ConnectionConfig, Session},
+        database::Database,
+        guard::{
+            self,
+            layout::Layout,
+            names::{BoundaryRef, ObjectNames},
+            tables::GuardedTable,
+            template::GuardTemplate,
+        },
+        monitor::snapshot::{Digests, PolledBoundary, digest},
+    },
+    boundary::{
+        access::ConnectionSource,
+        backend::{
+            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+        },
+        error::BackendError,
+        fence::{Activation, Owner},
+        proof::{ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile, limit_detail, run},
+        report::{ExamineError, KeepPartial, Report},
+    },
+    verdict::statement::{self, Statement},
+};
+
+/// A boundary whose guard is in the application's statement.
+#[derive(Clone)]
+pub struct Conditional {
+    database: Arc<Database>,
+    names: ObjectNames,
+    spec: PostgresBoundary,
+    declared: ConditionalUpdate,
+    writes: WritesPerEpoch,
+}
+
+impl fmt::Debug for Conditional {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Conditional").field("boundary", &self.names.boundary).finish_non_exhaustive()
+    }
+}
+
+impl Conditional {
+    /// Creates the backend from a boundary's declaration.
+    pub fn new(
+        access: ConnectionSource,
+        id: BoundaryRef<'_>,
+        spec: PostgresBoundary,
+        declared: ConditionalUpdate,
+        writes: WritesPerEpoch,
+    ) -> Self {
+        Self {
+            database: Database::new(access.into()),
+            names: ObjectNames::new(id.namespace, id.boundary, id.lock),
+            spec,
+            declared,
+            writes,
+        }
+    }
+
+    /// Reaches the database through what the operator's boundaries with the same settings share.
+    #[must_use]
+    pub(crate) fn with_database(mut self, database: Arc<Database>) -> Self {
+        self.database = database;
+        self
+    }
+
+    fn polled(&self) -> PolledBoundary {
+        let template =
+            GuardTemplate::for_reading(self.names.clone(), GuardMode::Enforce, Layout::new(&self.spec));
+        let auditor = Box::new(StatementAuditor { declared: self.declared.clone(), writes: self.writes });
+        PolledBoundary { template, spec: self.spec.clone(), managed: None, auditor }
+    }
+
+    const fn profile(&self) -> Profile {
+        Profile {
+            contract: Contract::AfterAcceptance,
+            writes: self.writes,
+            claim: ClaimForm::Number,
+            names_holder: self.declared.parameters.holder.is_some(),
+            stays_on_connection: false,
+            judges: GuardScope::ItsStatement,
+        }
+    }
+
+    async fn run_examination(&self, since: Instant) -> Result<Report, ExamineError> {
+        let statement = statement::parse(&self.declared, &self.spec.tables, self.writes)
+            .map_err(|reason| field_error(format_args!(".statement: {reason}")))?;
+        if self.writes == WritesPerEpoch::Sequenced {
+            return Err(BackendError::Refused(
+                "spec.writesPerEpoch: this version cannot prove a conditional update with a sequence: \
+                 declare Once or Many"
+                    .into(),
+            )
+            .into());
+        }
+        let writer = self.spec.writer_roles.first().ok_or_else(|| {
+            BackendError::Refused(
+                "spec.postgres.writerRoles is empty, so no probe can run: list the roles that your \
+                 applications write as"
+                    .into(),
+            )
+        })?;
+        // The session is not reused afterwards, because the application's triggers may have changed its state.
+        let (primary, session) = self.database.connect(since).await?;
+        session.lock_canary(self.names.advisory_lock_key()).await?;
+        let polled = self.polled();
+        let template = &polled.template;
+        let installed = guard::read_without_canary(session.reader(), template).await?;
+        installed.require_tables().map_err(ExamineError::VoidsProof)?;
+        let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
+        let table = installed
+            .tables
+            .iter()
+            .find(is_target)
+            .ok_or_else(|| field_error(".statement: its table does not exist"))?;
+
+        let column = table::fence_column(&session, table, &self.declared).await?;
+        let Audit { bypasses, epoch_writers, not_durable } = self
+            .audit(&session, since, &polled, &installed, &statement)
+            .await
+            .map_err(bypass::audit_failed)?;
+        let mut examination = Examination {
+            bypasses,
+            not_durable,
+            ..Examination::begun(self.profile(), String::new(), String::new())
+        };
+        if let Some(role) = epoch_writers.first() {
+            let detail = format!(
+                "role {role:?} may update {:?} to any epoch with any statement: {}. Accept this limit, or \
+                 use the managed guard",
+                self.declared.fence_column,
+                limit_detail(LimitName::EpochNotBounded)
+            );
+            examination.limits.push(NamedLimit { name: LimitName::EpochNotBounded, detail });
+        }
+        let trigger = match self.inspect(&session, since, &installed, &statement, &mut examination).await {
+            Ok(trigger) => trigger,
+            Err(error) => {
+                return Report::from(examination)
+                    .interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
+            }
+        };
+        match self.probe(&primary.config, &session, &installed, &statement, &column, writer).await {
+            Ok((answers, probed)) => {
+                examination.answers = Some(answers);
+                examination
+                    .notes
+                    .push(format!("tested on {probed}, as role {writer:?} (with SET ROLE, not a login)"));
+            }
+            Err(error) => return Report::from(examination).interrupted(error.into(), KeepPartial::Always),
+        }
+        let unprovable = table::text_fence_problem(&column)
+            .or_else(|| statement.unprovable.as_ref().map(|reason| format!(" {reason}")));
+        let unprovable = unprovable.map(|reason| field_error(format_args!(".statement{reason}")).to_string());
+        examination.unfinished = trigger.or(unprovable);
+        Ok(examination.into())
+    }
+
+    /// Adds the identity and durability of server and tables to `examination`. Returns a trigger that may
+    /// change the fence of rows that are not probed.
+    async fn inspect(
+        &self,
+        session: &Session,
+        since: Instant,
+        installed: &guard::InstalledGuard,
+        statement: &Statement,
+        examination: &mut Examination,
+    ) -> Result<Option<String>, BackendError> {
+        let server = server::inspect(session, installed).await?;
+        examination.server = server.identity;
+        let risks = Digests { server: Some(digest(&server.risks)), ..Digests::default() };
+        self.database.poller.record_examined(&self.names.boundary, risks);
+        examination.not_durable = server.not_durable.or_else(|| examination.not_durable.take());
+        examination.limits.splice(..0, server.limits);
+        examination.notes.push(
+            "fencedlock cannot verify that the application treats zero affected rows as a refusal: test \
+             this yourself"
+                .to_owned(),
+        );
+        examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
+        examination.guard = table::digest(session, &installed.tables, &self.declared).await?;
+        let written: Vec<_> =
+            installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
+        table::interfering_trigger(session, &written, &self.declared).await
+    }
+
+    /// Audits the privileges, and tells the poller what was examined.
+    async fn audit(
+        &self,
+        session: &Session,
+        since: Instant,
+        polled: &PolledBoundary,
+        installed: &guard::InstalledGuard,
+        statement: &Statement,
+    ) -> Result<Audit, BackendError> {
+        let guard = polled.snapshot(session, installed).await?.digests;
+        let facts = self.database.facts(session, since).await?;
+        let audit =
+            Audit::read(session, &facts, polled, installed, (statement, &self.declared.fence_column)).await?;
+        let examined = Digests { audit: Some(digest(&audit.findings())), ..guard };
+        self.database.poller.record_examined(&self.names.boundary, examined);
+        Ok(audit)
+    }
+
+    async fn probe(
+        &self,
+        target: &ConnectionConfig,
+        session: &Session,
+        installed: &guard::InstalledGuard,
+        statement: &Statement,
+        column: &table::FenceColumn,
+        writer: &str,
+    ) -> Result<(ProbeResults, String), BackendError> {
+        let Some(key) = self.declared.canary_key.clone() else {
+            let copy =
+                copy::create(session, &self.names, &self.spec, installed, statement, column, writer).await?;
+            let result = self.probe_row(target, session, statement, column, (&copy.row, writer)).await;
+            let answers = copy.drop(session).await.and(result)?;
+            return Ok((answers, "a temporary copy of the table".to_owned()));
+        };
+        let tables: Vec<_> =
+            self.spec.tables.iter().map(|table| (table.schema.clone(), table.name.clone())).collect();
+        let row = CanaryRow {
+            tables,
+            partitions: table::partitions(session, installed).await?,
+            table: statement.table,
+            key,
+        };
+        let answers = self.probe_row(target, session, statement, column, (&row, writer)).await?;
+        Ok((answers, format!("the row with key {:?}", row.key)))
+    }
+
+    async fn probe_row(
+        &self,
+        target: &ConnectionConfig,
+        session: &Session,
+        statement: &Statement,
+        column: &table::FenceColumn,
+        (row, writer): (&CanaryRow, &str),
+    ) -> Result<ProbeResults, BackendError> {
+        explain::check_functions(session, statement, &row.schemas()).await?;
+        explain::check_unique_key(session, row, statement).await?;
+        explain::check_column_names(session, row, statement).await?;
+        let (writing, open) = target.connect_writers(session).await?;
+        let path = row.set_search_path();
+        let prepare = |session| PreparedSession::new(session, &self.declared.statement, &path);
+        let (writing, open) = futures::try_join!(prepare(writing), prepare(open))
+            .map_err(|error| field_error(format_args!(".statement: {error}")))?;
+        explain::check_plan(&writing, &self.declared, row, writer).await?;
+        let epoch = &writing.statement.params()[usize::from(self.declared.parameters.epoch) - 1];
+        let epoch = session.query_one("select format_type($1, null)", &[&epoch.oid()]).await?;
+        let mut canary =
+            RowCanary::new(statement, &self.declared, row, column, writer, session, (writing, open));
+        let run_id = run::id();
+        let mut answers = run::run(&mut canary, &self.profile(), &run_id).await;
+        answers.name_failures(|probe, failure| table::defect_name(statement, self.writes, probe, failure));
+        let type_failures = table::type_failures(column, epoch.get(0), &answers);
+        answers.extend(type_failures);
+        Ok(answers)
+    }
+}
+
+impl Backend for Conditional {
+    /// Reports no fence. The fences are in the application's rows, where a writer can set them to any value.
+    fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+        futures::future::ready(Ok(Observation::default())).boxed()
+    }
+
+    fn activate<'a>(&'a self, _: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+        let reason = "only the new owner's first write raises the fence of a conditional update, so it \
+                      cannot be activated in advance: set spec.contract of the FencedLock to \
+                      AfterAcceptance, or use the managed guard";
+        futures::future::ready(Err(BackendError::Refused(reason.to_owned()))).boxed()
+    }
+
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
+        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
+    }
+
+    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+        self.queue_report(request, Urgency::Routine).flatten().boxed()
+    }
+
+    fn queue_report<'a>(
+        &'a self,
+        _: &'a ExamineRequest,
+        urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedReport<'a>> {
+        self.database.queue_examination(urgency, |since| self.run_examination(since)).boxed()
+    }
+
+    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
+        self.follow_with_polls(on_change, Arc::new(drop))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(self.database.follow(self.polled(), on_change, on_poll))
+    }
+}

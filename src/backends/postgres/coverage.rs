@@ -1,0 +1,75 @@
+//! Reads which tables the writer roles of a boundary may write.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_postgres::Row;
+
+use super::{connection::session::Session, database::Database, monitor::writable};
+use crate::{
+    boundary::{error::BackendError, report::ExamineError},
+    verdict::coverage::{GuardId, Permissions, Target, Writable},
+};
+
+/// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
+const BATCH_TIME: Duration = Duration::from_secs(2);
+
+/// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
+/// the time of the request.
+pub(crate) async fn read(
+    database: &Database,
+    requested: Instant,
+    (namespace, store_id): (&str, &str),
+    roles: &[String],
+) -> Result<Permissions, BackendError> {
+    drop(tokio::time::timeout_at(requested + BATCH_TIME, database.examinations.pass()).await);
+    let _turn = database.permission_reads.enter(async {}).await;
+    let read = || async {
+        let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let permissions = query(database, &session, namespace, store_id, roles).await?;
+        database.pool.release(session);
+        Ok(permissions)
+    };
+    // Boxed once it runs, so that the callers that only wait stay small.
+    let read = async { Box::pin(read()).await };
+    database.permissions.get((store_id.to_owned(), roles.to_vec()), requested, read).await
+}
+
+async fn query(
+    database: &Database,
+    session: &Session,
+    namespace: &str,
+    store_id: &str,
+    roles: &[String],
+) -> Result<Permissions, BackendError> {
+    let context = "select current_database()::text as database, $1 <@ array(select rolname::text from \
+                   pg_roles) as roles_exist";
+    let context = session.prepared_one(context, &[&roles]).await?;
+    let writable = if roles.is_empty() || !context.get::<_, bool>("roles_exist") {
+        Err("spec.postgres.writerRoles is empty or names a role that does not exist: list the roles that \
+             the workers use"
+            .to_owned())
+    } else {
+        let (rows, digest) = writable::read(session, roles).await?;
+        database.poller.record_writable(roles, &digest);
+        Ok(rows.iter().map(|row| to_writable(row, namespace, store_id)).collect())
+    };
+    let scope = format!("PostgreSQL database {:?}", context.get::<_, &str>("database"));
+    Ok(Permissions { scope, writers: roles.to_vec(), writable, exempt: Vec::new() })
+}
+
+fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
+    let list = |column: &str| row.get::<_, Vec<&str>>(column).into_iter();
+    let table = (row.get("schema"), row.get("name"));
+    let parents = || list("parent_schemas").zip(list("parent_names"));
+    let target =
+        |(schema, name): (&str, &str)| Target::Sql { schema: schema.to_owned(), name: name.to_owned() };
+    // A guard includes the partitions and children of its tables.
+    let by_name =
+        parents().chain([table]).map(|(schema, name)| GuardId::table(namespace, store_id, schema, name));
+    Writable {
+        target: target(table),
+        parents: parents().map(target).collect(),
+        guard_ids: by_name.chain(list("triggers").map(GuardId::trigger)).collect(),
+    }
+}

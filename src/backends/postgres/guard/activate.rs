@@ -1,0 +1,266 @@
+//! Raises the fence of a managed guard in its own READ COMMITTED transaction. Reports success only once it is
+//! durable.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use tokio_postgres::{IsolationLevel, Transaction, error::SqlState, types::Type};
+
+use super::names::{ObjectNames, SCHEMA};
+use crate::{
+    backends::postgres::{
+        connection::session::{Session, sql_error},
+        guard,
+    },
+    boundary::{error::BackendError, fence::Activation},
+    epoch::{Epoch, Holder},
+};
+
+/// How long one attempt waits for open write transactions. New writers queue behind it, and proceed between
+/// attempts.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a COMMIT may wait for a synchronous standby before it is reported as blocked.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The blocker that is reported when a synchronous standby is unavailable.
+const WAITING_FOR_STANDBY: &str = "a COMMIT that waits for a synchronous standby: restore the standby, or \
+    remove it from \
+     synchronous_standby_names";
+
+/// A write that makes COMMIT wait for a synchronous standby, which a read-only transaction does not do. It
+/// needs no privilege, blocks no session, leaves no data, and is invisible to subscribers.
+const NO_OP_WRITE: &str = "select lo_unlink(lo_create(0))";
+
+/// Whether a COMMIT waits for standbys here.
+const IS_SYNCHRONOUS: &str = "current_setting('synchronous_standby_names') <> ''";
+
+/// Moves the fence. `Blocked` names the blocking transactions. After `patience`, counted from
+/// `blocked_since`, they are terminated and rolled back.
+pub(crate) async fn activate(
+    session: &mut Session,
+    names: &ObjectNames,
+    epoch: Epoch,
+    holder: Option<&Holder>,
+    patience: Duration,
+    blocked_since: Instant,
+) -> Result<Activation, BackendError> {
+    if let Some(outcome) =
+        attempt(session, names, epoch, holder, ATTEMPT_TIMEOUT.min(patience.max(Duration::from_millis(50))))
+            .await?
+    {
+        return Ok(outcome);
+    }
+    let blocking = blockers(session, names).await?;
+    if blocked_since.elapsed() < patience {
+        return Ok(Activation::Blocked(describe_blockers(&blocking, patience)));
+    }
+    // A later owner may have got the fence during the wait. Its transactions must not be terminated.
+    match guard::read_record(session.reader(), names).await? {
+        // With keys, every owner is a former one until this floor has been applied.
+        Some(record) if record.keys.is_some() && !record.has_applied_floor(epoch) => {}
+        Some(record) if record.keys.is_some() && holder.is_none() => return Ok(Activation::Unchanged),
+        Some(record) => {
+            if let Some(ahead) = record.fence_above(names, epoch) {
+                return Ok(Activation::Superseded(ahead));
+            }
+        }
+        None => {}
+    }
+    let survivor = terminate(session, &blocking).await?;
+    match attempt(session, names, epoch, holder, ATTEMPT_TIMEOUT).await? {
+        Some(outcome) => Ok(outcome),
+        None => Ok(Activation::Blocked(match survivor {
+            Some(survivor) => survivor,
+            None => describe_blockers(&blockers(session, names).await?, Duration::ZERO),
+        })),
+    }
+}
+
+/// Waits until synchronous standbys have everything that is visible on the primary. A commit can be visible
+/// but unreplicated if its wait was cancelled or the server restarted.
+pub(crate) async fn ensure_replicated(session: &mut Session) -> Result<(), BackendError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    if !session.prepared_one(&format!("select {IS_SYNCHRONOUS}"), &[]).await?.get::<_, bool>(0) {
+        return Ok(());
+    }
+    let warned = Arc::clone(&session.warned);
+    let transaction = session.client.transaction().await.map_err(sql)?;
+    transaction
+        .batch_execute(&format!("set local synchronous_commit = on; {NO_OP_WRITE}"))
+        .await
+        .map_err(sql)?;
+    if commit_and_confirm(transaction, &warned).await? {
+        return Ok(());
+    }
+    Err(BackendError::Refused(format!("the fence may not be replicated, because of {WAITING_FOR_STANDBY}")))
+}
+
+/// Commits, and returns whether the synchronous standbys confirmed the commit.
+async fn commit_and_confirm(transaction: Transaction<'_>, warned: &AtomicBool) -> Result<bool, BackendError> {
+    warned.store(false, Ordering::Release);
+    let Ok(done) = tokio::time::timeout(STANDBY_TIMEOUT, transaction.commit()).await else {
+        return Ok(false);
+    };
+    done.map_err(|error| sql_error(&error))?;
+    // A cancelled wait returns success with a warning.
+    Ok(!warned.load(Ordering::Acquire))
+}
+
+/// Tries once to move the fence. Returns `None` if open transactions blocked it for all of `wait`.
+async fn attempt(
+    session: &mut Session,
+    names: &ObjectNames,
+    epoch: Epoch,
+    holder: Option<&Holder>,
+    wait: Duration,
+) -> Result<Option<Activation>, BackendError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    let warned = Arc::clone(&session.warned);
+    let transaction = session
+        .client
+        .build_transaction()
+        .isolation_level(IsolationLevel::ReadCommitted)
+        .start()
+        .await
+        .map_err(sql)?;
+    let settings = format!(
+        "set local synchronous_commit = on; set local lock_timeout = '{}ms'",
+        wait.as_millis().max(1)
+    );
+    transaction.batch_execute(&settings).await.map_err(sql)?;
+    let call =
+        format!("select {}($1, $2) as outcome, {IS_SYNCHRONOUS} as is_synchronous", names.object("activate"));
+    let number = i64::try_from(epoch.get()).unwrap_or(i64::MAX);
+    let (outcome, is_synchronous): (String, bool) = match transaction
+        .query_typed_one(&call, &[(&number, Type::INT8), (&holder.map_or("", Holder::as_str), Type::TEXT)])
+        .await
+    {
+        Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => return Ok(None),
+        outcome => outcome.map(|row| (row.get("outcome"), row.get("is_synchronous"))).map_err(sql)?,
+    };
+    if is_synchronous {
+        if outcome == "unchanged" {
+            // The client issues this write, so that it also covers guards of earlier versions.
+            transaction.batch_execute(NO_OP_WRITE).await.map_err(sql)?;
+        }
+        if !commit_and_confirm(transaction, &warned).await? {
+            return Ok(Some(Activation::Blocked(WAITING_FOR_STANDBY.to_owned())));
+        }
+    } else {
+        transaction.commit().await.map_err(sql)?;
+    }
+    Ok(Some(match outcome.as_str() {
+        "activated" => Activation::Activated,
+        "unchanged" => Activation::Unchanged,
+        _ => {
+            let current =
+                guard::read_record(session.reader(), names).await?.and_then(|record| record.fence(names));
+            Activation::Superseded(current.ok_or_else(|| {
+                BackendError::Refused("the activation was superseded, but the fence is empty".into())
+            })?)
+        }
+    }))
+}
+
+/// An open transaction that passed the guard or moved the fence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Blocker {
+    /// The server process to terminate for a rollback; `None` for a prepared or committing transaction.
+    pid: Option<i32>,
+    is_superuser: bool,
+    text: String,
+}
+
+/// Lists the open transactions that block an activation.
+async fn blockers(session: &Session, names: &ObjectNames) -> Result<Vec<Blocker>, BackendError> {
+    let rows = session
+        .query(
+            include_str!("../queries/blockers.sql"),
+            &[&SCHEMA, &["fence", "keys"].map(|table| names.plain(table)).as_slice(), &names.plain("let_in")],
+        )
+        .await?;
+    let mut blockers: Vec<_> = rows
+        .iter()
+        .map(|row| {
+            let pid: Option<i32> = row.get("pid");
+            let role: String = row.get("role");
+            let application: String = row.get("application");
+            let started_at: String = row.get("started_at");
+            let gid: Option<String> = row.get("gid");
+            let is_superuser: bool = row.get("is_superuser");
+            let is_committing: bool = row.get("is_committing");
+            let application =
+                if application.is_empty() { String::new() } else { format!(", {application:?}") };
+            let text = match (pid, gid) {
+                (_, Some(gid)) => format!(
+                    "prepared transaction {gid:?}, which only ROLLBACK PREPARED or COMMIT PREPARED ends"
+                ),
+                (Some(pid), None) if is_committing => {
+                    format!("{WAITING_FOR_STANDBY} (role {role:?}, pid {pid}{application})")
+                }
+                (Some(pid), None) => format!(
+                    "the open transaction of role {role:?} (pid {pid}{application}, begun at {started_at})"
+                ),
+                (None, None) => "a prepared transaction: see pg_prepared_xacts".to_owned(),
+            };
+            Blocker { pid: pid.filter(|_| !is_committing), is_superuser, text }
+        })
+        .collect();
+    // Most hold both locks.
+    blockers.dedup();
+    Ok(blockers)
+}
+
+fn describe_blockers(blockers: &[Blocker], patience: Duration) -> String {
+    let Some(first) = blockers.first() else { return "transactions that have since ended".to_owned() };
+    let more = crate::util::text::and_more(blockers.len() - 1);
+    let will_terminate = blockers.iter().any(|blocker| blocker.pid.is_some()) && !patience.is_zero();
+    let next = if will_terminate {
+        format!("; the operator terminates it after spec.postgres.patience ({patience:?})")
+    } else {
+        String::new()
+    };
+    format!("{}{more}{next}", first.text)
+}
+
+/// Terminates the transactions of former owners. Returns the first that could not be terminated, with the
+/// fix.
+async fn terminate(session: &Session, blockers: &[Blocker]) -> Result<Option<String>, BackendError> {
+    let mut survivor = None;
+    for blocker in blockers {
+        let (Some(pid), description) = (blocker.pid, &blocker.text) else { continue };
+        match session.client.query_one("select pg_terminate_backend($1)", &[&pid]).await {
+            Ok(ended) => {
+                let ended: bool = ended.get(0);
+                tracing::warn!(
+                    blocker = description,
+                    ended,
+                    "terminated a former owner's open transaction to activate the next owner"
+                );
+            }
+            Err(error) => {
+                let BackendError::Refused(reason) = sql_error(&error) else { return Err(sql_error(&error)) };
+                survivor.get_or_insert_with(|| {
+                    if blocker.is_superuser {
+                        format!(
+                            "{description}, whose role is a superuser, so only a superuser can \
+                                 terminate it: select pg_terminate_backend({pid})"
+                        )
+                    } else {
+                        format!(
+                            "{description}, which cannot be terminated: {reason}: grant \
+                                 pg_signal_backend to the operator's role"
+                        )
+                    }
+                });
+            }
+        }
+    }
+    Ok(survivor)
+}

@@ -1,0 +1,358 @@
+//! Installs, upgrades and removes a managed guard. `guard` reads the installed state.
+
+use std::time::Duration;
+
+use postgres_protocol::escape::escape_identifier;
+use tokio_postgres::{GenericClient, IsolationLevel, Transaction, error::SqlState, types::Oid};
+
+use super::{
+    installed::{Declaration, InstalledGuard, NOT_YET_CREATED},
+    installed_hash,
+    layout::{Layout, nullable_text},
+    names::{self, CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE},
+    read, read_record,
+    tables::{GuardedTable, KeyCheck},
+    template::GuardTemplate,
+};
+use crate::{
+    api::GuardMode,
+    backends::postgres::connection::{
+        catch,
+        session::{Reader, Session, sql_error},
+    },
+    boundary::error::BackendError,
+};
+
+/// The lock timeout for the guard's own objects, and for removing a guard.
+const LOCK_TIMEOUT: &str = "2s";
+/// How long one installation by the operator retries to lock the tables.
+const RETRY_FOR: Duration = Duration::from_secs(1);
+/// The number of deferred tables that may fail before the others are left to the next examination.
+const MAX_FAILURES: usize = 4;
+
+/// Why a guard was not installed.
+pub(crate) enum InstallError {
+    /// Transactions are open that write to the tables.
+    Busy(String),
+    /// Anything else.
+    Failed(BackendError),
+}
+
+impl InstallError {
+    fn new(is_busy: bool, error: BackendError) -> Self {
+        match error {
+            BackendError::Refused(reason) if is_busy => Self::Busy(reason),
+            error => Self::Failed(error),
+        }
+    }
+}
+
+impl From<BackendError> for InstallError {
+    fn from(error: BackendError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<&tokio_postgres::Error> for InstallError {
+    fn from(error: &tokio_postgres::Error) -> Self {
+        Self::new(error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE), sql_error(error))
+    }
+}
+
+/// Begins a transaction that changes a guard.
+async fn begin(session: &mut Session) -> Result<Transaction<'_>, tokio_postgres::Error> {
+    let transaction =
+        session.client.build_transaction().isolation_level(IsolationLevel::ReadCommitted).start().await?;
+    // The advisory lock serializes installations, which would otherwise conflict when they create the schema.
+    let settings = format!(
+        "set local lock_timeout = '{LOCK_TIMEOUT}'; set local synchronous_commit = on; select \
+         pg_advisory_xact_lock(7108, 1)"
+    );
+    transaction.batch_execute(&settings).await?;
+    Ok(transaction)
+}
+
+/// Installs or upgrades the guard in one transaction, so the previous guard applies until the commit. No
+/// write begun under a weaker guard, or none, is still open afterwards, except on the tables that are left to
+/// [`attach_deferred`]. A declaration older than the installed generation is stale and is refused, unless
+/// that generation is `lost_generation`.
+pub(crate) async fn install(
+    session: &mut Session,
+    template: &GuardTemplate,
+    declaration: &Declaration,
+    lost_generation: Option<i64>,
+) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
+    let transaction = begin(session).await.map_err(sql)?;
+    let before = read(Reader::within(&transaction), template).await?;
+    if let Some(later) = before
+        .record
+        .as_ref()
+        .and_then(|record| record.later_generation(declaration))
+        .filter(|later| Some(*later) != lost_generation)
+    {
+        return Err(declaration.superseded_error(later).into());
+    }
+    let local = || before.tables.iter().filter(|table| table.kind != 'f');
+    let guarded = || local().filter(|table| !before.is_deferred(table));
+    check_privileges(&transaction, &oids(guarded())).await?;
+    let schema = transaction
+        .query_opt("select from pg_namespace where nspname = $1", &[&SCHEMA])
+        .await
+        .map_err(sql)?;
+    if schema.is_none() {
+        transaction.batch_execute(&format!("create schema {SCHEMA}")).await.map_err(sql)?;
+    }
+    if let Some(other) = conflicting_guard(&transaction, template, &before.tables).await? {
+        return Err(BackendError::Refused(other).into());
+    }
+    transaction.batch_execute(&template.objects()).await.map_err(sql)?;
+    transaction.batch_execute(&template.functions()).await.map_err(sql)?;
+    if template.mode == GuardMode::Enforce {
+        transaction.batch_execute(&canary(template)).await.map_err(sql)?;
+    }
+    transaction.batch_execute(&template.grant_readers(&oid_array(&oids(local())))).await.map_err(sql)?;
+    // The tables are locked last, because their writers wait from here to the commit.
+    let starts_enforcing = template.mode == GuardMode::Enforce && !before.locks_writers(template);
+    let locked = oids(guarded().filter(|table| starts_enforcing || table.needs_trigger()));
+    let rows: Vec<_> = before.tables_to_repair().map(|table| trigger_row(&template.layout, table)).collect();
+    let changes = (!rows.is_empty()).then(|| template.attach(&format!("values {}", rows.join(", "))));
+    let changes = format!("{}; {}", changes.unwrap_or_default(), template.switch_fences());
+    change_locked(&transaction, template, &locked, &changes).await?;
+    let guarded: Vec<Oid> =
+        oids(guarded()).into_iter().chain(before.missing.iter().map(|_| NOT_YET_CREATED)).collect();
+    let names = &template.names;
+    let record = format!(
+        "update {} set lock = $1, declared = $2, generation = $3, guard = $4, guarded = $5",
+        names.object("fence")
+    );
+    let guard = template.expected_hash();
+    transaction
+        .execute(&record, &[&names.lock, &declaration.uid, &declaration.generation, &guard, &guarded])
+        .await
+        .map_err(sql)?;
+    transaction.commit().await.map_err(sql)
+}
+
+/// Guards the [deferred](InstalledGuard::is_deferred) tables and releases those that are no longer declared,
+/// each in a transaction of its own. A table that fails does not hold up the others.
+pub(crate) async fn attach_deferred(
+    session: &mut Session,
+    template: &GuardTemplate,
+    declaration: &Declaration,
+    installed: &InstalledGuard,
+) -> Result<(), InstallError> {
+    let deferred = oids(installed.tables.iter().filter(|table| installed.is_deferred(table)));
+    let mut failures = Vec::new();
+    for &oid in installed.undeclared.iter().chain(&deferred) {
+        failures.extend(attach_one(session, template, declaration, oid).await.err());
+        if failures.len() == MAX_FAILURES {
+            break;
+        }
+    }
+    failures.into_iter().next().map_or(Ok(()), Err)
+}
+
+async fn attach_one(
+    session: &mut Session,
+    template: &GuardTemplate,
+    declaration: &Declaration,
+    oid: Oid,
+) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
+    let transaction = begin(session).await.map_err(sql)?;
+    check_privileges(&transaction, &[oid]).await?;
+    change_locked(&transaction, template, &[oid], &template.attach_or_release(&oid_array(&[oid]))).await?;
+    let record = format!(
+        "update {} set guarded = array_remove(guarded, $1) || array(select tgrelid from pg_trigger where \
+         tgrelid = $1 and tgname = $2 and tgenabled <> 'D') where guard = $3 and generation = $4",
+        template.names.object("fence")
+    );
+    let (trigger, guard) = (template.names.trigger(), template.expected_hash());
+    let updated = transaction.execute(&record, &[&oid, &trigger, &guard, &declaration.generation]).await;
+    if updated.map_err(sql)? == 0 {
+        return Err(BackendError::Refused("another declaration was installed meanwhile".to_owned()).into());
+    }
+    transaction.commit().await.map_err(sql)
+}
+
+/// Locks the tables and runs `changes`. An error is caught in the server, and so stays out of its log.
+async fn change_locked(
+    transaction: &Transaction<'_>,
+    template: &GuardTemplate,
+    tables: &[Oid],
+    changes: &str,
+) -> Result<(), InstallError> {
+    let lock = template.lock_tables(&oid_array(tables), RETRY_FOR);
+    let response = transaction.simple_query(&catch::block(None, &format!("{lock}; {changes}"))).await;
+    catch::caught_error(&response.map_err(|error| InstallError::from(&error))?).map_or(Ok(()), |blocked| {
+        let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();
+        Err(InstallError::new(is_busy, BackendError::Refused(blocked.to_string())))
+    })
+}
+
+/// A table as a row for [`GuardTemplate::attach`].
+fn trigger_row(layout: &Layout, table: &GuardedTable) -> String {
+    let key_column = layout.tables.get(table.spec_index).and_then(|declared| declared.key_column.as_deref());
+    let needs_key_check = matches!(table.key_check, KeyCheck::Intact | KeyCheck::Broken);
+    format!("({}::oid, true, {}, {needs_key_check})", table.oid, nullable_text(key_column))
+}
+
+fn oids<'a>(tables: impl Iterator<Item = &'a GuardedTable>) -> Vec<Oid> {
+    tables.map(|table| table.oid).collect()
+}
+
+/// The tables as an expression of type `oid[]`.
+fn oid_array(tables: &[Oid]) -> String {
+    format!("array[{}]::oid[]", tables.iter().map(Oid::to_string).collect::<Vec<_>>().join(", "))
+}
+
+/// Drops only the `take` function, without waiting for writes to the tables.
+pub(crate) async fn disable_takes(
+    session: &mut Session,
+    template: &GuardTemplate,
+) -> Result<(), InstallError> {
+    let sql = |error: tokio_postgres::Error| InstallError::from(&error);
+    let transaction = session.client.transaction().await.map_err(sql)?;
+    let close = format!(
+        "set local lock_timeout = '{LOCK_TIMEOUT}'; drop function {}(bigint, bigint, text)",
+        template.names.object(TAKE)
+    );
+    transaction.batch_execute(&close).await.map_err(sql)?;
+    let guard = installed_hash(Reader::within(&transaction), template).await?.unwrap_or_default();
+    transaction
+        .execute(
+            &format!("update {} set guard = $1 where guard <> ''", template.names.object("fence")),
+            &[&guard],
+        )
+        .await
+        .map_err(sql)?;
+    transaction.commit().await.map_err(sql)
+}
+
+/// Fails with the first privilege that the operator's role lacks to guard these tables, and the statement that
+/// grants it.
+async fn check_privileges(client: &impl GenericClient, tables: &[Oid]) -> Result<(), BackendError> {
+    let sql = include_str!("../queries/missing_privilege.sql");
+    let row = client.query_opt(sql, &[&tables, &SCHEMA]).await.map_err(|error| sql_error(&error))?;
+    row.map_or(Ok(()), |row| Err(BackendError::Refused(row.get("message"))))
+}
+
+/// Removes the guard permanently, and returns the tables that it guarded. The fence stays, so that a
+/// reinstalled guard continues above it.
+pub(crate) async fn remove(session: &mut Session, names: &ObjectNames) -> Result<Vec<String>, BackendError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    let trigger = names.trigger();
+    let transaction = session.client.transaction().await.map_err(sql)?;
+    transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'")).await.map_err(sql)?;
+    let triggers = "select tgrelid::regclass::text as relation, tgname::text as name from pg_trigger \
+                    where tgname in ($1, $2) and not tgisinternal order by 1";
+    let mut unguarded = Vec::new();
+    for row in transaction.query(triggers, &[&trigger, &names.key_trigger()]).await.map_err(sql)? {
+        let (table, name): (String, &str) = (row.get("relation"), row.get("name"));
+        let drop = format!("drop trigger {} on {table}", escape_identifier(name));
+        transaction.batch_execute(&drop).await.map_err(sql)?;
+        unguarded.extend((name == trigger).then_some(table));
+    }
+    let canary = names.canary();
+    let drop_canary = format!(
+        "drop table if exists {}; drop function if exists {}(bigint, bigint, text)",
+        canary.object("thing"),
+        canary.object(TAKE)
+    );
+    transaction.batch_execute(&drop_canary).await.map_err(sql)?;
+    for names in [names, &canary] {
+        let functions = format!(
+            "drop function if exists {}(), {}(text, text), {}(bigint, text), {}(), {}(), {}()",
+            names.object("guard"),
+            names.object("judge"),
+            names.object("activate"),
+            names.object("reset"),
+            names.object(CHECK_KEY),
+            names.object(CONDITION)
+        );
+        transaction.batch_execute(&functions).await.map_err(sql)?;
+    }
+    if let Some(record) = read_record(Reader::within(&transaction), names).await? {
+        let clear_record = format!("update {} set guard = '', guarded = '{{}}'", names.object("fence"));
+        transaction.batch_execute(&clear_record).await.map_err(sql)?;
+        let mut names = names.clone();
+        names.lock = record.lock;
+        let template = GuardTemplate::for_reading(names, GuardMode::Enforce, Layout::default());
+        if record.takes.are_enabled {
+            transaction.batch_execute(&template.unguarded_take()).await.map_err(sql)?;
+        }
+        if record.keys.is_some() {
+            let unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
+            let drop_keys = [template.switch_fences(), template.for_canary().switch_fences()].join("; ");
+            transaction.batch_execute(&format!("{unguarded}{drop_keys}")).await.map_err(sql)?;
+        }
+    }
+    transaction.commit().await.map_err(sql)?;
+    Ok(unguarded)
+}
+
+/// The statements that make the canary, which the writer roles and those in `sharedWith` may write to.
+pub(crate) fn canary(template: &GuardTemplate) -> String {
+    let canary = template.for_canary();
+    let table = canary.names.object("thing");
+    let mut parts =
+        vec![canary.objects(), canary.functions(), canary.canary_objects(), canary.switch_fences() + ";"];
+    for role in template.layout.writers.iter().chain(&template.layout.shared_with) {
+        let role = escape_identifier(role);
+        parts.push(format!(
+            "grant usage on schema {SCHEMA} to {role};\n\
+             grant select, insert, update, delete on {table} to {role};"
+        ));
+    }
+    parts.join("\n")
+}
+
+/// Describes another lock's guard on one of the tables, unless both declare it as shared. A write would then
+/// need the claims of both owners. Also describes another boundary that issues this lock's epochs.
+pub(crate) async fn conflicting_guard(
+    client: &impl GenericClient,
+    template: &GuardTemplate,
+    tables: &[GuardedTable],
+) -> Result<Option<String>, BackendError> {
+    if template.has_keys() {
+        let query = template.fill(include_str!("../queries/other_key_functions.sql"), &[]);
+        if client.query_opt(&query, &[]).await.map_err(|error| sql_error(&error))?.is_some() {
+            return Ok(Some(format!(
+                "another write boundary already issues the epochs of lock {:?} in this database: list all \
+                 tables in one boundary. If the other one was deleted, run `fencedlock guard remove` for it",
+                template.names.lock
+            )));
+        }
+    }
+    for table in tables {
+        for trigger in &table.other_guards {
+            let fence = names::fence_of(trigger);
+            let query = format!("select boundary, lock from {SCHEMA}.{}", escape_identifier(&fence));
+            let other = match client.query_opt(&query, &[]).await {
+                // A fence that this role cannot read counts as another lock's.
+                Err(error)
+                    if matches!(
+                        error.code(),
+                        Some(&SqlState::INSUFFICIENT_PRIVILEGE | &SqlState::UNDEFINED_TABLE)
+                    ) =>
+                {
+                    None
+                }
+                other => other.map_err(|error| sql_error(&error))?,
+            };
+            let (boundary, lock): (String, String) =
+                other.map_or_else(Default::default, |row| (row.get("boundary"), row.get("lock")));
+            if lock != template.names.lock {
+                let field = template.layout.field(table.spec_index);
+                let name = &table.name;
+                return Ok(Some(format!(
+                    "{field}: {name} is already guarded by write boundary {boundary:?} of lock {lock:?}, and \
+                     a table in spec.postgres.tables belongs to one lock: remove it from one of the two \
+                     boundaries, or declare it in sharedTables of both"
+                )));
+            }
+        }
+    }
+    Ok(None)
+}

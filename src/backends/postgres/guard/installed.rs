@@ -1,0 +1,663 @@
+//! Reads the installed guard from the catalogue and compares it with the expected one. Read-only; `install`
+//! makes the changes.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use postgres_protocol::escape::escape_literal;
+use tokio_postgres::types::Oid;
+
+use super::{
+    names::{FUNCTIONS, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
+    tables::{self, GuardedTable, KeyCheck, MissingTable},
+    template::{Epochs, GuardTemplate, OPTIONAL_FUNCTIONS},
+};
+use crate::{
+    api::GuardMode,
+    backends::postgres::connection::session::{Reader, sql_error},
+    boundary::{error::BackendError, fence::Fence},
+    epoch::{Epoch, Holder},
+    util::sql::render,
+    verdict::evidence::BoundaryFindings,
+};
+
+/// The entry in the fence's list of guarded tables for a declared table that did not exist at installation.
+pub(crate) const NOT_YET_CREATED: Oid = 0;
+
+/// The row of the fence table, which records the installation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FenceRecord {
+    pub(crate) lock: String,
+    pub(crate) epoch: i64,
+    pub(crate) claim: Option<String>,
+    /// The epoch in its sequence, 0 when it was never set.
+    pub(crate) sequence_epoch: i64,
+    pub(crate) refused: i64,
+    /// The last refused writer; `None` if there was none, or an earlier version counted it.
+    pub(crate) last_refused: Option<RefusedWriter>,
+    pub(crate) nonce: String,
+    boundary_uid: String,
+    pub(crate) generation: i64,
+    guard: String,
+    guarded: Vec<Oid>,
+    pub(crate) oid: Oid,
+    pub(crate) is_unlogged: bool,
+    pub(crate) takes: TakeState,
+    /// Whether the guard records which roles are in use. Those of earlier versions do not.
+    pub(crate) records_roles: bool,
+    /// The hash of the writer roles at the time when one of them used a valid claim.
+    pub(crate) claim_seen: Option<i64>,
+    /// When a writer role last used a valid claim, by the operator's clock.
+    pub(crate) last_claim_at: Option<Timestamp>,
+    /// The state of the fences per key; `None` for a guard with one fence.
+    pub(crate) keys: Option<KeyState>,
+}
+
+/// The properties of the objects behind the fences per key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeyState {
+    pub(crate) is_unlogged: bool,
+    /// Whether each value of the epoch sequence exceeds all earlier ones, also those of other sessions.
+    pub(crate) do_epochs_rise: bool,
+    /// Whether the shared functions exist, which find a lock's functions by its name.
+    has_shared_functions: bool,
+}
+
+/// The state for owners that take the fence themselves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TakeState {
+    /// Whether the `take` function exists.
+    pub(crate) are_enabled: bool,
+    /// Whether the shared `take` and `floor` functions exist, which find a lock's boundaries by its name.
+    has_shared_functions: bool,
+    /// The floor that is added to fencing tokens.
+    pub(crate) floor: i64,
+    /// The number of refused takes since the last successful one.
+    pub(crate) refused: i64,
+}
+
+impl TakeState {
+    /// Whether enough takes in a row were refused to change the verdict.
+    pub(crate) fn are_refused(self) -> bool {
+        BoundaryFindings {
+            refused_takes: u64::try_from(self.refused).unwrap_or_default(),
+            ..BoundaryFindings::default()
+        }
+        .refuses_takes()
+    }
+}
+
+/// The last writer that was refused, or would have been.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RefusedWriter {
+    pub(crate) role: Oid,
+    /// The server's process.
+    pub(crate) pid: i32,
+    /// Whether it claimed the lock at all.
+    pub(crate) claimed: bool,
+}
+
+impl RefusedWriter {
+    /// Unpacks the value that the guard stores in a sequence, because only sequences survive a rollback.
+    fn unpack(packed: i64) -> Option<Self> {
+        let role = packed >> 31;
+        let pid = (packed >> 1) & 0x3fff_ffff;
+        Some(Self {
+            role: Oid::try_from(role).ok().filter(|role| *role != 0)?,
+            pid: i32::try_from(pid).ok()?,
+            claimed: packed & 1 == 1,
+        })
+    }
+}
+
+/// The installed parts of a guard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct InstalledGuard {
+    /// `None` when there is no fence.
+    pub(crate) record: Option<FenceRecord>,
+    /// The bodies of the functions in the order of [`FUNCTIONS`], and of the optional ones that exist; `None` when
+    /// one is missing or is not SECURITY DEFINER.
+    bodies: Option<Vec<String>>,
+    /// The hash of these bodies.
+    pub(crate) hash: Option<String>,
+    pub(crate) tables: Vec<GuardedTable>,
+    pub(crate) missing: Vec<MissingTable>,
+    /// The shared tables that still have the guard, although they are no longer declared.
+    pub(crate) undeclared: Vec<Oid>,
+    /// Whether the canary has the same guard.
+    has_canary: bool,
+}
+
+/// The generation of a manually installed guard.
+pub(crate) const MANUAL_GENERATION: i64 = 0;
+
+/// The differences between the installed guard and the expected one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Differences {
+    /// Descriptions of the parts that were removed or altered after installation.
+    pub(crate) altered: Vec<String>,
+    /// Whether an installation, upgrade or repair is needed.
+    pub(crate) is_incomplete: bool,
+    /// Tables, partitions and children that came later and have no trigger yet.
+    pub(crate) unguarded: Vec<String>,
+}
+
+/// One version of a declaration: the WriteBoundary's uid and its generation.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Declaration {
+    pub(crate) uid: String,
+    pub(crate) generation: i64,
+}
+
+impl Declaration {
+    /// Returns the error for a later generation that is already installed.
+    pub(crate) fn superseded_error(&self, later: i64) -> BackendError {
+        BackendError::Refused(format!(
+            "generation {later} of this boundary is installed already, and this is generation {}",
+            self.generation
+        ))
+    }
+}
+
+impl FenceRecord {
+    /// Whether the guard was installed for this declaration. A manually installed guard serves every
+    /// declaration.
+    pub(crate) fn serves(&self, declaration: &Declaration) -> bool {
+        self.generation == MANUAL_GENERATION
+            || self.boundary_uid == declaration.uid && self.generation == declaration.generation
+    }
+
+    /// The generation that was installed, when it is a later one of the same declaration.
+    pub(crate) fn later_generation(&self, declaration: &Declaration) -> Option<i64> {
+        (self.boundary_uid == declaration.uid && self.generation > declaration.generation)
+            .then_some(self.generation)
+    }
+
+    /// Whether all claims and tickets from before this floor are void, in a guard with keys.
+    pub(crate) fn has_applied_floor(&self, floor: Epoch) -> bool {
+        u64::try_from(self.epoch).is_ok_and(|applied| applied >= floor.get())
+    }
+
+    /// The fence, if it is above an epoch.
+    pub(crate) fn fence_above(&self, names: &ObjectNames, epoch: Epoch) -> Option<Fence> {
+        self.fence(names).filter(|fence| fence.epoch > epoch)
+    }
+
+    /// Returns the fence, or `None` before the first owner. It has no holder while the sequence is ahead of
+    /// the row.
+    pub(crate) fn fence(&self, names: &ObjectNames) -> Option<Fence> {
+        let epoch = u64::try_from(self.epoch.max(self.sequence_epoch))
+            .ok()
+            .and_then(|epoch| Epoch::new(epoch).ok())?;
+        let prefix = format!("{}{}@", names.claim_prefix(), self.epoch);
+        let holder = self
+            .claim
+            .as_deref()
+            .filter(|_| self.epoch == self.sequence_epoch)
+            .and_then(|claim| claim.strip_prefix(&prefix));
+        Some(Fence { epoch, holder: holder.and_then(|holder| Holder::new(holder).ok()) })
+    }
+}
+
+impl InstalledGuard {
+    /// The fence, if there is one that ever had an owner.
+    pub(crate) fn fence(&self, names: &ObjectNames) -> Option<Fence> {
+        self.record.as_ref().and_then(|record| record.fence(names))
+    }
+
+    /// Whether a guard was installed and not removed.
+    pub(crate) fn has_guard(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| !record.guard.is_empty())
+    }
+
+    /// Compares the installed guard with the expected one. Pure.
+    pub(crate) fn differences(&self, template: &GuardTemplate, declaration: &Declaration) -> Differences {
+        let mut differences = Differences::default();
+        let Some(record) = &self.record else {
+            return Differences { is_incomplete: true, ..differences };
+        };
+        let is_current = record.serves(declaration);
+        let was_installed = !record.guard.is_empty() && is_current;
+        if self.hash.as_ref() != Some(&record.guard) && !record.guard.is_empty() {
+            differences.altered.push("a function of the guard is missing or was altered".to_owned());
+        }
+        let is_up_to_date = is_current && self.hash == Some(template.expected_hash());
+        let is_for_declaration =
+            is_up_to_date || is_current && self.hash == Some(template.previous_version().expected_hash());
+        if is_for_declaration && template.has_keys() && record.keys.is_none() {
+            differences.altered.push("the table of the keys' fences is missing".to_owned());
+        }
+        let has_shared_functions = match template.epochs {
+            Epochs::Operator => true,
+            Epochs::Tokens => record.takes.has_shared_functions,
+            Epochs::Database => record.keys.is_some_and(|keys| keys.has_shared_functions),
+        };
+        differences.is_incomplete = !is_up_to_date
+            || !has_shared_functions
+            || record.lock != template.names.lock
+            || template.mode == GuardMode::Enforce && !self.has_canary
+            || self.lacks_trigger()
+            || !self.undeclared.is_empty();
+        let is_replaced = self.is_a_table_replaced(record);
+        for table in self.tables.iter().filter(|table| table.kind != 'f') {
+            let name = &table.name;
+            let was_guarded = record.guarded.contains(&table.oid);
+            let Some(trigger) = &table.trigger else {
+                if was_guarded {
+                    differences.altered.push(format!("the trigger on {name} is missing"));
+                } else if was_installed && table.is_root && !table.is_by_wildcard && is_replaced {
+                    differences
+                        .altered
+                        .push(format!("{name} was replaced by another table, which has no trigger"));
+                } else if was_installed {
+                    differences.unguarded.push(name.clone());
+                }
+                continue;
+            };
+            // A shared table's triggers follow the declaration, so they may also differ until an upgrade.
+            let must_match =
+                was_guarded && is_for_declaration || !trigger.is_shared && !template.layout.is_shared;
+            let defect = match trigger.defect() {
+                None if must_match && !trigger.is_as_declared => Some("was altered"),
+                None if must_match && table.key_check == KeyCheck::Broken => {
+                    Some("for its keyColumn was altered")
+                }
+                defect => defect,
+            };
+            differences.altered.extend(defect.map(|defect| format!("the trigger on {name} {defect}")));
+        }
+        differences
+    }
+
+    /// Whether a table that is declared by name took the place of a guarded one. A table without a trigger is
+    /// new instead, if it did not exist at installation or every guarded table is still there.
+    fn is_a_table_replaced(&self, record: &FenceRecord) -> bool {
+        let awaited = record.guarded.iter().filter(|oid| **oid == NOT_YET_CREATED).count();
+        let is_new =
+            |table: &&GuardedTable| table.is_root && !table.is_by_wildcard && table.trigger.is_none();
+        let is_gone =
+            |oid: &Oid| *oid != NOT_YET_CREATED && self.tables.iter().all(|table| table.oid != *oid);
+        self.tables.iter().filter(is_new).count() + self.missing.len() > awaited
+            && record.guarded.iter().any(is_gone)
+    }
+
+    /// Whether a table gets its triggers in a transaction of its own, which no activation waits for. A
+    /// wildcard can match hundreds of tables, which cannot be locked at once without stalling their writers.
+    /// A trigger that was removed or disabled is always repaired at once.
+    pub(crate) fn is_deferred(&self, table: &GuardedTable) -> bool {
+        let was_guarded = self.record.as_ref().is_some_and(|record| record.guarded.contains(&table.oid));
+        let is_damaged = table.is_unguarded() && (was_guarded || table.trigger.is_some());
+        table.is_by_wildcard && table.needs_trigger() && !is_damaged
+    }
+
+    /// The tables whose triggers an installation creates or replaces in its own transaction.
+    pub(crate) fn tables_to_repair(&self) -> impl Iterator<Item = &GuardedTable> {
+        self.tables.iter().filter(|table| table.needs_trigger() && !self.is_deferred(table))
+    }
+
+    /// Whether there is a fence per key.
+    pub(crate) fn has_keys(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.keys.is_some())
+    }
+
+    /// Whether the functions are those that were installed for this lock, by any version.
+    pub(crate) fn is_intact(&self, template: &GuardTemplate) -> bool {
+        self.record.as_ref().is_some_and(|record| {
+            record.lock == template.names.lock && self.hash.as_ref() == Some(&record.guard)
+        })
+    }
+
+    fn body_contains(&self, function: &str, text: &str) -> bool {
+        FUNCTIONS
+            .iter()
+            .zip(self.bodies.iter().flatten())
+            .any(|(name, body)| *name == function && body.contains(text))
+    }
+
+    /// The mode of the installed functions, of any version; `None` unless they are intact.
+    pub(crate) fn mode(&self, template: &GuardTemplate) -> Option<GuardMode> {
+        self.is_intact(template).then(|| {
+            if self.body_contains("judge", "'FL002'") { GuardMode::Enforce } else { GuardMode::Observe }
+        })
+    }
+
+    /// Whether the guard enforces, and each transaction that it admits holds both locks that an activation
+    /// waits for.
+    pub(crate) fn locks_writers(&self, template: &GuardTemplate) -> bool {
+        self.mode(template) == Some(GuardMode::Enforce)
+            && (self.has_keys() || self.body_contains("guard", &template.names.plain("let_in")))
+    }
+
+    /// The tables that lack the guard, which an activation must add first. Triggers that only predate a
+    /// change of the declaration still refuse former owners, and are left to the examination.
+    pub(crate) fn unguarded_tables(
+        &self,
+        template: &GuardTemplate,
+        declaration: &Declaration,
+    ) -> Vec<&GuardedTable> {
+        let is_altered = || !self.differences(template, declaration).altered.is_empty();
+        let mut tables: Vec<_> = self.tables_to_repair().collect();
+        if !tables.is_empty() && !is_altered() {
+            tables.retain(|table| table.is_unguarded());
+        }
+        tables
+    }
+
+    /// Whether the guard and its canary are both exactly what the template renders.
+    pub(crate) fn is_as_rendered(&self, template: &GuardTemplate) -> bool {
+        self.has_canary && self.hash == Some(template.expected_hash())
+    }
+
+    /// Whether a table, partition or child has no intact trigger.
+    pub(crate) fn lacks_trigger(&self) -> bool {
+        self.tables.iter().any(GuardedTable::needs_trigger)
+    }
+
+    /// Whether an earlier version's script installed the guard, and it can be examined without an upgrade.
+    /// Its `take` function would not count every refusal.
+    pub(crate) fn is_usable_earlier_version(&self, template: &GuardTemplate) -> bool {
+        let is_earlier = |record: &FenceRecord| {
+            record.generation == MANUAL_GENERATION && !record.records_roles && !record.takes.are_enabled
+        };
+        self.record.as_ref().is_some_and(is_earlier)
+            && template.epochs == Epochs::Operator
+            && self.mode(template) == Some(template.mode)
+            && !self.lacks_trigger()
+            && (template.mode == GuardMode::Observe || self.locks_writers(template) && self.has_canary)
+    }
+
+    /// Fails if a declared table is missing.
+    pub(crate) fn require_tables(&self) -> Result<(), BackendError> {
+        self.missing.first().map_or(Ok(()), |missing| Err(missing.error.clone()))
+    }
+}
+
+/// Reads the installed guard and its canary. Read-only.
+pub(crate) async fn read(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<InstalledGuard, BackendError> {
+    let installed = read_without_canary(reader, template).await?;
+    let canary = template.for_canary();
+    let (canary_tables, missing) = tables::read(reader, &canary).await?;
+    // In earlier versions, a guard and its canary have the same hash.
+    let is_current = installed.hash == Some(template.expected_hash());
+    let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash.clone() };
+    let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
+    // A table that was renamed keeps its guard until the declaration is corrected.
+    let undeclared = if installed.missing.is_empty() {
+        tables::undeclared(reader, template, &installed.tables).await?
+    } else {
+        Vec::new()
+    };
+    Ok(InstalledGuard {
+        has_canary: is_same && missing.is_empty() && !canary_tables.iter().any(GuardedTable::needs_trigger),
+        undeclared,
+        ..installed
+    })
+}
+
+/// Reads the guard of the declared tables, and reports the canary as absent. Takes no lock on these tables.
+pub(crate) async fn read_without_canary(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<InstalledGuard, BackendError> {
+    let ((tables, missing), bodies, record) = futures::try_join!(
+        tables::read(reader, template),
+        read_bodies(reader, template),
+        read_record(reader, &template.names)
+    )?;
+    let hash = bodies.as_ref().map(|bodies| template.hash(bodies.iter().map(String::as_str)));
+    Ok(InstalledGuard { record, bodies, hash, tables, missing, undeclared: Vec::new(), has_canary: false })
+}
+
+/// The hash of the installed functions; `None` when one is missing.
+pub(crate) async fn installed_hash(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<Option<String>, BackendError> {
+    Ok(read_bodies(reader, template).await?.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
+}
+
+/// The bodies of the functions, as [`InstalledGuard`] has them.
+async fn read_bodies(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<Option<Vec<String>>, BackendError> {
+    let names = &template.names;
+    let all: Vec<_> = FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).map(|name| names.plain(name)).collect();
+    let required = &all[..FUNCTIONS.len()];
+    let sql = include_str!("../queries/function_bodies.sql");
+    let functions = reader.prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")]).await?;
+    let is_complete = functions.iter().filter(|row| row.get("is_required")).count() == FUNCTIONS.len();
+    Ok(is_complete.then(|| functions.iter().map(|row| row.get("body")).collect()))
+}
+
+/// The fence's row; `None` when there is no fence.
+pub(crate) async fn read_record(
+    reader: Reader<'_>,
+    names: &ObjectNames,
+) -> Result<Option<FenceRecord>, BackendError> {
+    let sequences: Vec<_> =
+        ["epoch", "refused", "last", "floor", "refused_takes", "claim_seen", "last_claim"]
+            .into_iter()
+            .chain(ROLE_SEQUENCES)
+            .map(|name| names.object(name))
+            .collect();
+    let sql = include_str!("../queries/fence_table.sql");
+    let relation = reader.prepared(sql, &[&SCHEMA, &names.plain("fence"), &sequences]).await?.pop();
+    let Some(relation) = relation else { return Ok(None) };
+    // PostgreSQL 18 returns NULL for a sequence that the role may not read, as for one that was never used.
+    if let Some(sequence) = relation.get::<_, Option<&str>>("unreadable_sequence") {
+        return Err(BackendError::Refused(format!(
+            "the operator's role may not read sequence {sequence}: grant it SELECT, or apply the output of \
+             `fencedlock guard print`"
+        )));
+    }
+    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
+    values.extend(
+        [
+            "epoch",
+            "refused",
+            "last",
+            TAKE,
+            "floor",
+            "refused_takes",
+            "writer_seen",
+            "claim_seen",
+            "last_claim",
+            "keys",
+        ]
+        .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
+    );
+    let sql = render(include_str!("../queries/fence_record.sql"), &values);
+    let row = reader.client.query_typed(&sql, &[]).await.map_err(|error| sql_error(&error))?.pop();
+    Ok(row.map(|row| FenceRecord {
+        lock: row.get("lock"),
+        epoch: row.get("epoch"),
+        claim: row.get("claim"),
+        sequence_epoch: row.get("sequence_epoch"),
+        refused: row.get("refused"),
+        nonce: row.get("nonce"),
+        boundary_uid: row.get("declared"),
+        generation: row.get("generation"),
+        guard: row.get("guard"),
+        guarded: row.get("guarded"),
+        last_refused: row.get::<_, Option<i64>>("last_refused").and_then(RefusedWriter::unpack),
+        oid: relation.get("oid"),
+        is_unlogged: relation.get("is_unlogged"),
+        takes: TakeState {
+            are_enabled: row.get("has_take"),
+            has_shared_functions: row.get("has_shared_functions"),
+            floor: row.get("floor"),
+            refused: row.get("refused_takes"),
+        },
+        records_roles: row.get("records_roles"),
+        claim_seen: row.get("claim_seen"),
+        last_claim_at: row.get::<_, Option<f64>>("seconds_since_claim").and_then(seconds_ago),
+        keys: row.get::<_, Option<bool>>("are_keys_unlogged").map(|is_unlogged| KeyState {
+            is_unlogged,
+            do_epochs_rise: row.get("do_epochs_rise"),
+            has_shared_functions: row.get("has_shared_key_functions"),
+        }),
+    }))
+}
+
+/// Converts an age, which needs no agreement between the server's clock and the operator's. A negative one shows that
+/// the server's clock went back, and says nothing.
+fn seconds_ago(seconds: f64) -> Option<Timestamp> {
+    Timestamp::now().checked_sub(Duration::try_from_secs_f64(seconds).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        super::{
+            layout::Layout,
+            tables::{BEFORE_EVERY_STATEMENT, Trigger},
+        },
+        *,
+    };
+
+    fn template(mode: GuardMode) -> GuardTemplate {
+        GuardTemplate::for_reading(ObjectNames::new("team", "db", "writer"), mode, Layout::default())
+    }
+
+    fn table(oid: Oid, is_root: bool, enabled: Option<char>) -> GuardedTable {
+        let trigger = enabled.map(|enabled| Trigger {
+            oid: oid + 1000,
+            enabled,
+            kind: BEFORE_EVERY_STATEMENT,
+            calls_guard: true,
+            is_shared: false,
+            is_as_declared: true,
+        });
+        GuardedTable {
+            oid,
+            name: format!("public.t{oid}"),
+            spec_index: 0,
+            is_root,
+            is_by_wildcard: false,
+            kind: 'r',
+            trigger,
+            key_check: KeyCheck::NotNeeded,
+            has_unusable_key_column: false,
+            other_guards: Vec::new(),
+        }
+    }
+
+    fn installed(tables: Vec<GuardedTable>) -> InstalledGuard {
+        let template = template(GuardMode::Enforce);
+        let record = FenceRecord {
+            lock: "team/writer".into(),
+            epoch: 7,
+            claim: None,
+            sequence_epoch: 7,
+            refused: 0,
+            last_refused: None,
+            nonce: "n".into(),
+            boundary_uid: "uid".into(),
+            generation: 1,
+            guard: template.expected_hash(),
+            guarded: vec![1],
+            oid: 99,
+            is_unlogged: false,
+            takes: TakeState::default(),
+            records_roles: true,
+            claim_seen: None,
+            last_claim_at: None,
+            keys: None,
+        };
+        InstalledGuard {
+            record: Some(record),
+            bodies: Some(FUNCTIONS.map(|f| template.body(f)).to_vec()),
+            hash: Some(template.expected_hash()),
+            tables,
+            missing: Vec::new(),
+            undeclared: Vec::new(),
+            has_canary: true,
+        }
+    }
+
+    fn compare(installed: &InstalledGuard, mode: GuardMode, generation: i64) -> Differences {
+        installed.differences(&template(mode), &Declaration { uid: "uid".into(), generation })
+    }
+
+    /// A role's number may use all of its 32 bits.
+    #[test]
+    fn last_refused_writer_fits_in_a_sequence_value() {
+        let packed = i64::from(u32::MAX) * 2_147_483_648 + 4_194_304 * 2 + 1;
+        assert_eq!(
+            RefusedWriter::unpack(packed),
+            Some(RefusedWriter { role: u32::MAX, pid: 4_194_304, claimed: true })
+        );
+        assert_eq!(
+            (
+                RefusedWriter::unpack(0),
+                RefusedWriter::unpack(10 * 2_147_483_648 + 14).map(|last| (
+                    last.role,
+                    last.pid,
+                    last.claimed
+                ))
+            ),
+            (None, Some((10, 7, false)))
+        );
+    }
+
+    #[test]
+    fn alterations_are_distinguished_from_pending_upgrades() {
+        let good = installed(vec![table(1, true, Some('A'))]);
+        assert_eq!(compare(&good, GuardMode::Enforce, 1), Differences::default());
+        for (state, expected) in [
+            (None, "is missing"),
+            (Some('D'), "disabled"),
+            (Some('O'), "session_replication_role"),
+            (Some('R'), "session_replication_role"),
+        ] {
+            let differences = compare(&installed(vec![table(1, true, state)]), GuardMode::Enforce, 1);
+            assert!(
+                differences.altered[0].contains(expected) && differences.is_incomplete,
+                "{differences:?}"
+            );
+        }
+        let mut changed = good.clone();
+        changed.tables[0].trigger.as_mut().unwrap().kind &= !32;
+        assert!(compare(&changed, GuardMode::Enforce, 1).altered[0].contains("was altered"));
+        let swapped = compare(&installed(vec![table(2, true, None)]), GuardMode::Enforce, 1);
+        assert!(swapped.altered[0].contains("another table"), "{swapped:?}");
+        let leaf = compare(
+            &installed(vec![table(1, true, Some('A')), table(5, false, None)]),
+            GuardMode::Enforce,
+            1,
+        );
+        assert_eq!((leaf.altered.len(), leaf.unguarded.len(), leaf.is_incomplete), (0, 1, true));
+        // Another declaration, mode or version is an upgrade and no alteration.
+        for next in [compare(&good, GuardMode::Observe, 1), compare(&good, GuardMode::Enforce, 2)] {
+            assert_eq!((next.altered.len(), next.is_incomplete), (0, true));
+        }
+        let more =
+            compare(&installed(vec![table(1, true, Some('A')), table(2, true, None)]), GuardMode::Enforce, 2);
+        assert_eq!((more.altered.len(), more.is_incomplete), (0, true), "a table was declared");
+        let mut edited = good.clone();
+        let bodies = edited.bodies.as_mut().unwrap();
+        bodies[0].push(' ');
+        edited.hash = Some(template(GuardMode::Enforce).hash(bodies.iter().map(String::as_str)));
+        assert_eq!(compare(&edited, GuardMode::Enforce, 1).altered.len(), 1);
+        let nothing = InstalledGuard {
+            record: None,
+            bodies: None,
+            hash: None,
+            tables: vec![table(1, true, None)],
+            missing: Vec::new(),
+            undeclared: Vec::new(),
+            has_canary: false,
+        };
+        assert_eq!(
+            (
+                compare(&nothing, GuardMode::Enforce, 1).altered.len(),
+                compare(&nothing, GuardMode::Enforce, 1).is_incomplete
+            ),
+            (0, true)
+        );
+    }
+}

@@ -1,0 +1,89 @@
+//! Inspects and maintains the fences per key of a lock with `epochs: Database`. The operator takes no part in
+//! a takeover.
+
+use std::time::{Duration, Instant};
+
+use super::{
+    installed::{FenceRecord, InstalledGuard},
+    names::SWEEP,
+    template::GuardTemplate,
+};
+use crate::{
+    api::KeyFences,
+    backends::postgres::connection::session::Session,
+    boundary::{error::BackendError, write_access::IndirectWrite},
+};
+
+/// How long a key's fence is kept by default.
+pub(crate) const DEFAULT_RETENTION: Duration = Duration::from_hours(24);
+/// The number of fences that one transaction deletes. A take of one of them waits for its commit.
+const SWEEP_BATCH: i32 = 2_000;
+/// The time after which one examination leaves the remaining expired fences to the next.
+const SWEEP_BUDGET: Duration = Duration::from_secs(5);
+
+/// Deletes the fences that were neither taken nor extended within `retention`.
+pub(crate) async fn sweep(
+    session: &Session,
+    template: &GuardTemplate,
+    retention: Duration,
+) -> Result<(), BackendError> {
+    let sql = format!("select {}(make_interval(secs => $1), $2)", template.names.object(SWEEP));
+    let started = Instant::now();
+    loop {
+        let deleted: i64 = session.query_one(&sql, &[&retention.as_secs_f64(), &SWEEP_BATCH]).await?.get(0);
+        if deleted == 0 || started.elapsed() > SWEEP_BUDGET {
+            return Ok(());
+        }
+    }
+}
+
+/// Reads the summary for the status. It reads no key.
+pub(crate) async fn summary(
+    session: &Session,
+    template: &GuardTemplate,
+    record: &FenceRecord,
+) -> Result<KeyFences, BackendError> {
+    let count: i64 =
+        session.query_one(&template.fill(include_str!("../queries/key_count.sql"), &[]), &[]).await?.get(0);
+    Ok(KeyFences {
+        estimated_count: u64::try_from(count).unwrap_or_default(),
+        applied_floor: u64::try_from(record.epoch).unwrap_or_default(),
+    })
+}
+
+/// Reports an epoch sequence under which a stale ticket can pass.
+pub(crate) fn unordered_epochs(
+    template: &GuardTemplate,
+    installed: &InstalledGuard,
+) -> Option<IndirectWrite> {
+    installed.record.as_ref()?.keys.filter(|keys| !keys.do_epochs_rise)?;
+    let text = format!(
+        "the epoch sequence does not rise across sessions, so a stale ticket can displace an owner: ALTER \
+         SEQUENCE {} CACHE 1 INCREMENT 1 NO CYCLE, then run fencedlock recover",
+        template.names.object("epoch")
+    );
+    Some(IndirectWrite { text, runs_as: None, by_writer: false })
+}
+
+/// Fails if a declared `keyColumn` is not checked.
+pub(crate) fn require_key_columns(
+    template: &GuardTemplate,
+    installed: &InstalledGuard,
+) -> Result<(), BackendError> {
+    let layout = &template.layout;
+    let error = |index, problem: String| {
+        Err(BackendError::Refused(format!("{}.keyColumn: {problem}", layout.field(index))))
+    };
+    if let Some(index) = layout.tables.iter().position(|table| table.key_column.is_some())
+        && !template.has_keys()
+    {
+        let problem =
+            "the lock has no keys: set its coordinator.external.epochs to Database, or remove this field";
+        return error(index, problem.to_owned());
+    }
+    installed.tables.iter().find(|table| table.has_unusable_key_column).map_or(Ok(()), |table| {
+        let problem =
+            format!("{} has no integer, uuid or text column of that name: correct the name", table.name);
+        error(table.spec_index, problem)
+    })
+}

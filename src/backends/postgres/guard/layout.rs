@@ -1,0 +1,151 @@
+//! The tables and roles of a declaration, as the guard's SQL needs them. Pure.
+
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+use sha2::Digest;
+
+use super::names::{ObjectNames, SCHEMA};
+use crate::{api::PostgresBoundary, util::digest::hash};
+
+/// An entry of `tables` or `sharedTables`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DeclaredTable {
+    pub(crate) schema: String,
+    pub(crate) name: String,
+    /// Whether it stands for all tables of the schema but those in `except`.
+    pub(crate) is_wildcard: bool,
+    except: Vec<String>,
+    pub(crate) key_column: Option<String>,
+}
+
+/// The tables that a guard protects, and the roles that write them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Layout {
+    pub(crate) tables: Vec<DeclaredTable>,
+    /// Whether the tables are `sharedTables`.
+    pub(crate) is_shared: bool,
+    pub(crate) writers: Vec<String>,
+    pub(crate) shared_with: Vec<String>,
+}
+
+/// The role of the session, which neither a cascade nor a SECURITY DEFINER function changes.
+const SESSION_ROLE: &str = "coalesce(nullif(current_setting('role'), 'none')::name, session_user)";
+
+/// The trigger condition that a write has any claim, spelled as PostgreSQL prints it.
+pub(crate) const HAS_CLAIM: &str = "(current_setting('fencedlock.claim'::text, true) <> ''::text)";
+
+impl Layout {
+    pub(crate) fn new(spec: &PostgresBoundary) -> Self {
+        let exclusive = spec.tables.iter().map(|table| DeclaredTable {
+            schema: table.schema.clone(),
+            name: table.name.clone(),
+            ..DeclaredTable::default()
+        });
+        let shared = spec.shared_tables.iter().map(|table| DeclaredTable {
+            schema: table.schema.clone(),
+            name: table.name.clone(),
+            is_wildcard: table.is_wildcard(),
+            except: table.except.clone(),
+            key_column: table.key_column.clone(),
+        });
+        let is_shared = !spec.shared_tables.is_empty();
+        Self {
+            tables: exclusive.chain(shared).collect(),
+            is_shared,
+            writers: spec.writer_roles.clone(),
+            shared_with: if is_shared { spec.shared_with.clone() } else { Vec::new() },
+        }
+    }
+
+    /// The layout of the canary, which has one table with the same kind of guard.
+    pub(crate) fn canary(&self, names: &ObjectNames) -> Self {
+        let table = DeclaredTable {
+            schema: SCHEMA.to_owned(),
+            name: names.plain("thing"),
+            key_column: self.has_key_column().then(|| "id".to_owned()),
+            ..DeclaredTable::default()
+        };
+        Self { tables: vec![table], ..self.clone() }
+    }
+
+    pub(crate) fn has_key_column(&self) -> bool {
+        self.tables.iter().any(|table| table.key_column.is_some())
+    }
+
+    /// The path of the field that declares a table, for messages.
+    pub(crate) fn field(&self, index: usize) -> String {
+        format!("spec.postgres.{}[{index}]", if self.is_shared { "sharedTables" } else { "tables" })
+    }
+
+    /// The value with which the guard records a claim by one of these writer roles.
+    pub(crate) fn writers_hash(&self) -> i64 {
+        let mut writers: Vec<_> = self.writers.iter().map(String::as_str).collect();
+        writers.sort_unstable();
+        let digest = sha2::Sha256::digest(hash(writers));
+        digest[..7].iter().fold(0, |number, byte| number << 8 | i64::from(*byte))
+    }
+
+    /// The schema and name of each table that a wildcard excepts.
+    pub(crate) fn exceptions(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.tables.iter().flat_map(|table| table.except.iter().map(|name| (&table.schema, name)))
+    }
+
+    /// The values of the placeholders that depend on the layout.
+    pub(crate) fn placeholders(&self) -> Vec<(&'static str, String)> {
+        let tables = || self.tables.iter();
+        let wildcards: Vec<_> = tables().map(|table| table.is_wildcard.to_string()).collect();
+        let shared_with: Vec<_> = self.shared_with.iter().map(|role| escape_literal(role)).collect();
+        vec![
+            ("@schemas@", text_array(tables().map(|table| Some(&table.schema)))),
+            ("@names@", text_array(tables().map(|table| Some(&table.name)))),
+            ("@wildcards@", format!("array[{}]::bool[]", wildcards.join(", "))),
+            ("@key_columns@", text_array(tables().map(|table| table.key_column.as_ref()))),
+            ("@except_schemas@", text_array(self.exceptions().map(|(schema, _)| Some(schema)))),
+            ("@except_names@", text_array(self.exceptions().map(|(_, name)| Some(name)))),
+            ("@tables_hash@", self.tables_hash()),
+            ("@writers_hash@", self.writers_hash().to_string()),
+            ("@session_role@", SESSION_ROLE.to_owned()),
+            ("@is_writer@", inherits_any(&self.writers)),
+            ("@is_other_writer@", inherits_any(&self.shared_with)),
+            ("@has_claim@", escape_literal(HAS_CLAIM)),
+            ("@shared_with@", format!("array[{}]", shared_with.join(", "))),
+        ]
+    }
+
+    pub(crate) fn shared_with_hash(&self) -> String {
+        hash(self.shared_with.iter().map(String::as_str))[..8].to_owned()
+    }
+
+    /// Part of the guard's body, so that a manually installed guard shows which triggers it was made for.
+    fn tables_hash(&self) -> String {
+        let parts = self.tables.iter().flat_map(|table| {
+            [table.schema.as_str(), table.name.as_str(), table.key_column.as_deref().unwrap_or_default()]
+        });
+        hash(parts)[..8].to_owned()
+    }
+}
+
+/// An SQL condition: the session's role has the privileges of one of `roles`. A missing role never matches.
+fn inherits_any(roles: &[String]) -> String {
+    let inherits = |role: &String| {
+        format!(
+            "pg_has_role({SESSION_ROLE}, to_regrole({}), 'USAGE')",
+            escape_literal(&escape_identifier(role))
+        )
+    };
+    if roles.is_empty() {
+        "false".to_owned()
+    } else {
+        roles.iter().map(inherits).collect::<Vec<_>>().join(" or ")
+    }
+}
+
+/// An expression of type `text`.
+pub(crate) fn nullable_text(text: Option<&str>) -> String {
+    format!("{}::text", text.map_or_else(|| "null".to_owned(), escape_literal))
+}
+
+/// An expression of type `text[]`.
+fn text_array<'a>(items: impl Iterator<Item = Option<&'a String>>) -> String {
+    let items: Vec<_> = items.map(|item| nullable_text(item.map(String::as_str))).collect();
+    format!("array[{}]::text[]", items.join(", "))
+}

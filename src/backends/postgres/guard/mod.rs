@@ -1,0 +1,18 @@
+//! Renders, installs and reads a managed guard, and moves its fence. Start with `template`.
+
+pub(crate) mod activate;
+pub(crate) mod install;
+pub(crate) mod installed;
+pub(crate) mod keys;
+pub(crate) mod layout;
+pub(crate) mod names;
+pub(crate) mod observed;
+pub(crate) mod other_guards;
+pub(crate) mod roles_in_use;
+pub(crate) mod script;
+pub(crate) mod tables;
+pub(crate) mod template;
+pub(crate) mod termination;
+
+pub(crate) use installed::{Declaration, Differences, FenceRecord, InstalledGuard, RefusedWriter};
+pub(crate) use installed::{installed_hash, read, read_record, read_without_canary};

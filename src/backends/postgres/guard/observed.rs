@@ -1,0 +1,65 @@
+//! Reads what a guard recorded about the writes that it refused, or in mode Observe would have refused.
+
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use tokio_postgres::Row;
+
+use super::{tables::GuardedTable, template::GuardTemplate};
+use crate::{
+    api::{GuardMode, ObservedWriter},
+    backends::postgres::{connection::session::Session, guard},
+    boundary::error::BackendError,
+    util::text::shorten,
+};
+
+/// The schema's limit for the name of a target.
+const MAX_TARGET: usize = 128;
+
+/// The counts of mode Observe by role and table. A partition counts for its partitioned table.
+pub(crate) async fn writers(
+    session: &Session,
+    template: &GuardTemplate,
+    tables: &[GuardedTable],
+) -> Result<Vec<ObservedWriter>, BackendError> {
+    let oids: Vec<_> = tables.iter().map(|table| table.oid).collect();
+    let sql = template.fill(include_str!("../queries/observed_writers.sql"), &[]);
+    let rows = session.query(&sql, &[&oids]).await?;
+    let writer = |row: &Row| ObservedWriter {
+        role: row.get("role"),
+        target: Some(shorten(row.get("target"), MAX_TARGET)),
+        count: u64::try_from(row.get::<_, i64>("count")).ok(),
+        last_at: row
+            .get::<_, Option<i64>>("second")
+            .and_then(|second| Timestamp::from_second(second).ok())
+            .map(Time),
+    };
+    Ok(rows.iter().map(writer).collect())
+}
+
+/// Describes the last writer that was refused, or would have been. Mode Observe also records the application
+/// and the claim.
+pub(crate) async fn last_refused(
+    session: &Session,
+    template: &GuardTemplate,
+    last: Option<guard::RefusedWriter>,
+) -> Result<Option<String>, BackendError> {
+    let observes = template.mode == GuardMode::Observe;
+    let (role, pid, claimed) = match last {
+        Some(last) => (last.role, last.pid, Some(last.claimed)),
+        None if observes => (0, 0, None),
+        None => return Ok(None),
+    };
+    let sql = template.fill(include_str!("../queries/last_refused.sql"), &[]);
+    let row = session.query_one(&sql, &[&role, &pid, &claimed, &observes]).await?;
+    let role: Option<String> = row.get("role");
+    let application: String = row.get("application");
+    let claim: Option<String> = row.get("claim");
+    let Some(role) = role else { return Ok(None) };
+    let application = if application.is_empty() { String::new() } else { format!(" ({application})") };
+    let claim = match (claim, claimed) {
+        (Some(claim), _) => format!("claim {claim}"),
+        (None, Some(true)) => "a claim that is not the owner's".to_owned(),
+        (None, _) => "no claim".to_owned(),
+    };
+    let log = if observes { String::new() } else { format!(" (process {pid} in the database's log)") };
+    Ok(Some(format!("role {role}{application}, {claim}{log}")))
+}

@@ -1,0 +1,81 @@
+//! Detects an application that connects as an exempt role while `writerRoles` names a role that nothing uses.
+//!
+//! A role is in use if it has a session, or if the guard recorded its write. The result is kept in the
+//! database, so it outlasts the session and the operator.
+
+use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
+use crate::{
+    api::{LimitName, PostgresBoundary},
+    backends::postgres::connection::session::{Session, sql_error},
+    boundary::{error::BackendError, proof::NamedLimit},
+};
+
+/// The result of a check.
+pub(crate) struct RolesInUse {
+    /// The limit `WriterNotSeen`, if it applies.
+    pub(crate) limit: Option<NamedLimit>,
+    /// Whether further sessions cannot change the result.
+    pub(crate) is_settled: bool,
+}
+
+const SETTLED: RolesInUse = RolesInUse { limit: None, is_settled: true };
+
+/// Records the roles that are in use.
+pub(crate) async fn check(
+    session: &Session,
+    template: &GuardTemplate,
+    spec: &PostgresBoundary,
+    record: &FenceRecord,
+) -> Result<RolesInUse, BackendError> {
+    if !record.records_roles {
+        return Ok(SETTLED);
+    }
+    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let [last_login, writer_seen, exempt_seen] =
+        ROLE_SEQUENCES.map(|sequence| template.names.object(sequence));
+    let sql = include_str!("../queries/roles_in_use.sql");
+    let row = session
+        .prepared_one(sql, &[&spec.writer_roles, &exempt, &last_login, &writer_seen, &exempt_seen])
+        .await?;
+    match (row.get::<_, Option<bool>>("is_recorded_writer_listed"), row.get::<_, Option<&str>>("writer_now"))
+    {
+        (Some(true), _) => return Ok(SETTLED),
+        (_, writer @ Some(_)) => {
+            store(session, template, "writer_seen", writer).await?;
+            store(session, template, "exempt_seen", None).await?;
+            return Ok(SETTLED);
+        }
+        // `writerRoles` changed, so the guard has to record logins again.
+        (Some(false), None) => store(session, template, "writer_seen", None).await?,
+        (None, None) => {}
+    }
+    let recorded: Option<&str> = row.get("exempt_recorded");
+    let now: Option<&str> = row.get("exempt_now");
+    if recorded.is_none() && now.is_some() {
+        store(session, template, "exempt_seen", now).await?;
+    }
+    let limit = recorded.or(now).map(|role| NamedLimit {
+        name: LimitName::WriterNotSeen,
+        detail: format!(
+            "exempt role {role:?} has used the database, and no role in spec.postgres.writerRoles has: run \
+             the application as a writer role"
+        ),
+    });
+    Ok(RolesInUse { limit, is_settled: false })
+}
+
+/// Stores the hash of a role's name in a sequence, or clears it.
+async fn store(
+    session: &Session,
+    template: &GuardTemplate,
+    sequence: &str,
+    role: Option<&str>,
+) -> Result<(), BackendError> {
+    let sql = include_str!("../queries/store_role.sql");
+    session
+        .client
+        .execute(sql, &[&template.names.object(sequence), &role])
+        .await
+        .map_err(|error| sql_error(&error))?;
+    Ok(())
+}

@@ -1,0 +1,132 @@
+//! Generates the SQL that an administrator applies: the equivalent of an installation, for when the operator's
+//! role lacks the privileges, and a role for the workers.
+
+use std::time::Duration;
+
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+
+use super::{
+    install,
+    installed::MANUAL_GENERATION,
+    names::{CONDITION, ROLE_SEQUENCES, SCHEMA, SWEEP},
+    tables::BEFORE_EVERY_STATEMENT,
+    template::{Epochs, GuardTemplate},
+};
+use crate::{
+    api::GuardMode,
+    util::{digest::sha256, sql::render},
+};
+
+/// How long the script retries to lock the tables. Nothing runs it again automatically.
+const RETRY_FOR: Duration = Duration::from_secs(75);
+
+/// Returns an idempotent script that installs the guard.
+pub(crate) fn installation(template: &GuardTemplate) -> String {
+    let [plan, attach] = for_tables(template);
+    let mut parts = vec![
+        "-- The schema of everything that fencedlock installs.".to_owned(),
+        // Without the privilege to create it, `create schema if not exists` would fail even if it exists.
+        include_str!("../sql/schema.sql").trim_end().to_owned(),
+        plan,
+        template.objects(),
+        template.functions(),
+    ];
+    if template.mode == GuardMode::Enforce {
+        parts.push(install::canary(template));
+    }
+    let operator = escape_identifier(&template.operator);
+    let grants: Vec<_> = operator_privileges(template)
+        .iter()
+        .map(|privilege| format!("grant {privilege} to {operator};"))
+        .collect();
+    parts.push(format!(
+        "-- Privileges that the operator needs to activate, inspect and prove the guard.\n{}",
+        grants.join("\n")
+    ));
+    parts.push(attach);
+    render(include_str!("../sql/one_statement.sql"), &[("@script@", parts.join("\n\n"))])
+}
+
+/// Returns a script that creates the role `worker`, with the privileges to write the declared tables.
+pub(crate) fn worker_role(template: &GuardTemplate, worker: &str) -> String {
+    let values = [("@worker@", escape_literal(worker)), ("@guarded_tables@", template.guarded_tables())];
+    template.fill(include_str!("../sql/worker_role.sql"), &values)
+}
+
+fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
+    let names = &template.names;
+    let mut privileges = vec![
+        format!("usage on schema {SCHEMA}"),
+        format!("select, update on sequence {}", ROLE_SEQUENCES.map(|name| names.object(name)).join(", ")),
+    ];
+    privileges.extend(fence_privileges(template));
+    if template.mode == GuardMode::Observe {
+        privileges
+            .push(format!("select on sequence {}", names.slot_sequences().collect::<Vec<_>>().join(", ")));
+        return privileges;
+    }
+    let canary = template.for_canary();
+    privileges.extend(fence_privileges(&canary));
+    privileges.push(format!("execute on function {}()", canary.names.object("reset")));
+    privileges.push(format!("select, insert, update, delete on {}", canary.names.object("thing")));
+    if template.has_keys() {
+        // A proof chooses its epochs.
+        privileges.push(format!("update on sequence {}", canary.names.object("epoch")));
+    }
+    privileges
+}
+
+/// The privileges to read and move the fence of a guard or its canary.
+fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
+    let list = |objects: &[&str]| {
+        objects.iter().map(|object| template.names.object(object)).collect::<Vec<_>>().join(", ")
+    };
+    let mut privileges = vec![
+        format!("select on {}", list(&["fence", "seen"])),
+        format!(
+            "select on sequence {}",
+            list(&["epoch", "claim", "refused", "last", "floor", "refused_takes", "last_claim"])
+        ),
+        format!("execute on function {}(bigint, text)", list(&["activate"])),
+    ];
+    if template.has_other_writers() {
+        privileges.push(format!("select on sequence {}", list(&["claim_seen"])));
+    }
+    match template.epochs {
+        Epochs::Operator => {}
+        // The operator raises the floor that is added to fencing tokens.
+        Epochs::Tokens => {
+            privileges.push(format!("update on sequence {}", list(&["floor", "refused_takes"])));
+        }
+        Epochs::Database => privileges.extend([
+            format!("select on {}", list(&["keys"])),
+            format!("execute on function {}", list(&[SWEEP])),
+        ]),
+    }
+    privileges
+}
+
+/// The parts of the script that find the tables, and that lock them and add the triggers. The second comes
+/// last, because writers wait until the commit.
+fn for_tables(template: &GuardTemplate) -> [String; 2] {
+    const OUTDATED: &str = "current_setting('fencedlock.outdated')::oid[]";
+    let values = [
+        ("@generation@", MANUAL_GENERATION.to_string()),
+        ("@hash@", escape_literal(&template.expected_hash())),
+        ("@readers@", template.grant_readers("current_setting('fencedlock.tables')::oid[]")),
+        ("@lock_tables@", template.lock_tables(OUTDATED, RETRY_FOR)),
+        (
+            "@body_hashes@",
+            format!("array['{}', '{}']", sha256(&template.body("guard")), sha256(&template.body("judge"))),
+        ),
+        ("@condition_hash@", escape_literal(&sha256(&template.body(CONDITION)))),
+        ("@trigger_type@", BEFORE_EVERY_STATEMENT.to_string()),
+        ("@undeclared_tables@", template.undeclared_tables("tables")),
+        ("@absent_tables@", template.absent_tables()),
+        ("@guarded_tables@", template.guarded_tables()),
+        ("@attach@", template.attach_or_release(OUTDATED)),
+        ("@switch_fences@", template.switch_fences()),
+    ];
+    [include_str!("../sql/manual_plan.sql"), include_str!("../sql/manual_tables.sql")]
+        .map(|part| template.fill(part, &values))
+}

@@ -1,0 +1,523 @@
+//! Renders the objects of a guard from the SQL templates. The driver's library quotes identifiers and
+//! literals.
+
+use std::time::Duration;
+
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+
+use super::{
+    layout::{Layout, nullable_text},
+    names::{
+        CHECK_KEY, CONDITION, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
+        ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
+    },
+};
+use crate::{
+    api::GuardMode,
+    util::{digest::hash, sql::render},
+};
+
+/// The source of a guard's epochs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Epochs {
+    /// The operator activates each owner of a Lease.
+    Operator,
+    /// Owners call `take` with their lock service's fencing token.
+    Tokens,
+    /// Owners call `take_key`, and the database issues the epoch. There is a fence per key.
+    Database,
+}
+
+impl Epochs {
+    /// The flag of `fencedlock guard print` that selects it, with a leading space.
+    pub(crate) const fn print_flag(self) -> &'static str {
+        match self {
+            Self::Operator => "",
+            Self::Tokens => " --external-lock",
+            Self::Database => " --database-epochs",
+        }
+    }
+}
+
+/// The functions that only some guards have, in the order in which they are hashed.
+pub(crate) const OPTIONAL_FUNCTIONS: [&str; 7] =
+    [TAKE, CHECK_KEY, SWEEP, KEY_FUNCTIONS[0], KEY_FUNCTIONS[1], KEY_FUNCTIONS[2], CONDITION];
+
+/// Everything that the templates are filled with.
+#[derive(Clone, Debug)]
+pub(crate) struct GuardTemplate {
+    pub(crate) names: ObjectNames,
+    pub(crate) mode: GuardMode,
+    /// The operator's role, whose probes are not counted.
+    pub(crate) operator: String,
+    pub(crate) layout: Layout,
+    pub(crate) epochs: Epochs,
+    /// How long an owner that takes the fence itself waits for a former owner's open transaction.
+    pub(crate) patience: Duration,
+    /// Text replacements with which tests inject defects into the functions.
+    pub(crate) defects: Defects,
+    /// Whether it renders the functions of the previous version, which neither record the time of the last claim nor
+    /// refuse an old snapshot under a single fence.
+    pub(crate) is_previous_version: bool,
+}
+
+/// Pairs of template text and its replacement.
+pub(crate) type Defects = Vec<(String, String)>;
+
+impl GuardTemplate {
+    /// A template for reading or removing what is installed.
+    pub(crate) fn for_reading(names: ObjectNames, mode: GuardMode, layout: Layout) -> Self {
+        Self {
+            names,
+            mode,
+            operator: String::new(),
+            layout,
+            epochs: Epochs::Operator,
+            patience: Duration::ZERO,
+            defects: Vec::new(),
+            is_previous_version: false,
+        }
+    }
+
+    /// The template with which the previous version installed the same declaration.
+    pub(crate) fn previous_version(&self) -> Self {
+        Self { is_previous_version: true, ..self.clone() }
+    }
+
+    /// The template of the canary's guard.
+    pub(crate) fn for_canary(&self) -> Self {
+        let names = self.names.canary();
+        Self { layout: self.layout.canary(&names), names, ..self.clone() }
+    }
+
+    /// Whether the guard has a fence per key.
+    pub(crate) fn has_keys(&self) -> bool {
+        self.epochs == Epochs::Database
+    }
+
+    /// The placeholders of a relation, as a `regclass` and as a name.
+    fn relation(&self, object: &str) -> [(String, String); 2] {
+        let name = self.names.object(object);
+        [
+            (format!("@{object}_oid@"), format!("{}::regclass", escape_literal(&name))),
+            (format!("@schema@.@{object}@"), name),
+        ]
+    }
+
+    /// The placeholders that a guard's hash does not depend on. Do not add to them: every version has to
+    /// compute the same hash for an installed guard.
+    fn name_placeholders(&self) -> Vec<(String, String)> {
+        let names = &self.names;
+        let mut pairs: Vec<_> = RELATIONS.into_iter().flat_map(|object| self.relation(object)).collect();
+        for object in FUNCTIONS.into_iter().chain([TAKE, "reset", "thing"]) {
+            pairs.push((format!("@schema@.@{object}@"), names.object(object)));
+        }
+        pairs.push(("@prefix@".into(), escape_literal(&names.claim_prefix())));
+        pairs.push(("@boundary@".into(), escape_literal(&names.boundary)));
+        pairs.push(("@lock@".into(), escape_literal(&names.lock)));
+        pairs
+    }
+
+    /// The first argument of a shared table's trigger. It makes a change of mode or `sharedWith` replace each
+    /// trigger, which waits for the table's open writes.
+    pub(crate) fn mode_argument(&self) -> Option<String> {
+        self.layout.is_shared.then(|| format!("{:?} {}", self.mode, self.layout.shared_with_hash()))
+    }
+
+    /// The function in the trigger's condition, if it has one.
+    pub(crate) fn condition(&self) -> Option<String> {
+        self.has_other_writers().then(|| self.names.object(CONDITION))
+    }
+
+    /// Equal for two templates only if their canaries differ in nothing but their names.
+    pub(crate) fn canary_kind(&self) -> String {
+        format!("{:?}", Self { names: ObjectNames::new("", "", ""), ..self.clone() }.for_canary())
+    }
+
+    /// Renders a template in one pass. `extra` holds SQL fragments for placeholders of this template alone.
+    pub(crate) fn fill(&self, template: &str, extra: &[(&str, String)]) -> String {
+        let names = &self.names;
+        let settings = [
+            ("@mode_argument@", nullable_text(self.mode_argument().as_deref())),
+            ("@declared_condition@", nullable_text(self.condition().as_deref())),
+            ("@has_keys@", self.has_keys().to_string()),
+            ("@trigger_name@", escape_literal(&names.trigger())),
+            ("@key_trigger_name@", escape_literal(&names.key_trigger())),
+            ("@guard_function@", escape_literal(&names.plain("guard"))),
+            ("@condition_function@", escape_literal(&names.plain(CONDITION))),
+            ("@check_key_function@", escape_literal(&names.plain(CHECK_KEY))),
+            ("@lock_function_prefix@", escape_literal(&names.lock_function_prefix())),
+            ("@operator@", escape_literal(&self.operator)),
+            ("@patience@", interval(self.patience)),
+            ("@observes@", (self.mode == GuardMode::Observe).to_string()),
+            // Part of the function's body, so that a change of the shared functions causes an upgrade.
+            ("@by_lock@", hash([include_str!("../sql/by_lock.sql")])[..8].to_owned()),
+            ("@slots@", SLOTS.to_string()),
+            ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
+        ];
+        let mut values = self.name_placeholders();
+        let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
+        values.extend(relations.flat_map(|object| self.relation(object)));
+        for object in KEY_FUNCTIONS.into_iter().chain([CHECK_KEY, CONDITION, SWEEP]) {
+            values.push((format!("@schema@.@{object}@"), names.object(object)));
+        }
+        for object in ["guard", "judge", "keys", CHECK_KEY, CONDITION, TAKE_KEY] {
+            values.push((format!("@{object}_name@"), escape_literal(&names.object(object))));
+        }
+        let others = settings.into_iter().chain(self.layout.placeholders()).chain(extra.iter().cloned());
+        values.extend(others.map(|(placeholder, value)| (placeholder.to_owned(), value)));
+        render(template, &values)
+    }
+
+    /// Replaces object names with their placeholders, so that guards from one template are equal. The
+    /// operator's role is kept: a guard installed for another role is a different version, not an altered
+    /// one.
+    fn normalise(&self, text: &str) -> String {
+        self.name_placeholders()
+            .iter()
+            .fold(text.to_owned(), |text, (placeholder, value)| text.replace(value, placeholder))
+    }
+
+    /// Tables and sequences.
+    pub(crate) fn objects(&self) -> String {
+        let slots = self.names.slot_sequences().filter(|_| self.mode == GuardMode::Observe);
+        let slots: Vec<_> = slots
+            .map(|name| format!("create sequence if not exists {name} minvalue {} start 1;\n", i64::MIN))
+            .collect();
+        let mut sql = self.fill(include_str!("../sql/guard.sql"), &[]) + &slots.concat();
+        if self.has_other_writers() {
+            sql += &self.fill("create sequence if not exists @schema@.@claim_seen@ minvalue 0;\n", &[]);
+        }
+        if self.has_keys() {
+            sql += &self.fill(include_str!("../sql/keys/objects.sql"), &[]);
+        }
+        sql
+    }
+
+    /// Whether roles may write without a claim. The triggers then have a condition that skips them, and the
+    /// guard records that a writer role has used a valid claim.
+    pub(crate) const fn has_other_writers(&self) -> bool {
+        !self.layout.shared_with.is_empty()
+    }
+
+    /// The body of a function.
+    pub(crate) fn body(&self, function: &str) -> String {
+        let template = match (function, self.mode, self.has_keys()) {
+            ("guard", GuardMode::Enforce, false) => include_str!("../sql/guard_enforce.plpgsql"),
+            ("guard", GuardMode::Observe, false) => include_str!("../sql/guard_observe.plpgsql"),
+            ("guard", GuardMode::Enforce, true) => include_str!("../sql/keys/guard_enforce.plpgsql"),
+            ("guard", GuardMode::Observe, true) => include_str!("../sql/keys/guard_observe.plpgsql"),
+            ("judge", GuardMode::Enforce, false) => include_str!("../sql/judge_enforce.plpgsql"),
+            ("judge", GuardMode::Enforce, true) => include_str!("../sql/keys/judge_enforce.plpgsql"),
+            ("judge", GuardMode::Observe, _) => include_str!("../sql/judge_observe.plpgsql"),
+            ("reset", _, false) => include_str!("../sql/reset.plpgsql"),
+            ("reset", _, true) => include_str!("../sql/keys/reset.plpgsql"),
+            (TAKE, ..) => include_str!("../sql/take.plpgsql"),
+            (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
+            (CHECK_KEY, _, false) => "begin return null; end",
+            (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
+            (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
+            ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
+            (TAKE_KEY, ..) => include_str!("../sql/keys/take_key.plpgsql"),
+            ("extend_key", ..) => include_str!("../sql/keys/extend_key.plpgsql"),
+            (_, _, true) => include_str!("../sql/keys/activate.plpgsql"),
+            (_, _, false) => include_str!("../sql/activate.plpgsql"),
+        };
+        let mut text: String =
+            template.split_inclusive('\n').map(|line| self.fragment(line.trim()).unwrap_or(line)).collect();
+        if function != "reset" {
+            text = self.defects.iter().fold(text, |text, (original, defect)| text.replace(original, defect));
+        }
+        // The guard with keys records a claim after it has checked it.
+        let is_current = if self.has_keys() { "true" } else { CLAIM_IS_CURRENT };
+        self.fill(&text, &[("@claim_is_current@", self.fill(is_current, &[]))])
+    }
+
+    /// The template text that replaces a line of a function's template, if the line names a fragment.
+    fn fragment(&self, line: &str) -> Option<&'static str> {
+        let (is_needed, text) = match line {
+            "@admit_other_writers@" => {
+                (self.layout.is_shared, include_str!("../sql/fragments/admit_other_writers.plpgsql"))
+            }
+            "@record_claim@" => {
+                (self.has_other_writers(), include_str!("../sql/fragments/record_claim.plpgsql"))
+            }
+            "@record_claim_time@" => {
+                (!self.is_previous_version, include_str!("../sql/fragments/record_claim_time.plpgsql"))
+            }
+            "@check_snapshot@" => {
+                (!self.is_previous_version, include_str!("../sql/fragments/check_snapshot.plpgsql"))
+            }
+            "@and_is_in_snapshot@" => (
+                !self.is_previous_version,
+                "     and exists (select from @schema@.@fence@ where claim = mine)\n",
+            ),
+            "@record_login@" => (true, include_str!("../sql/fragments/record_login.plpgsql")),
+            "@refuse_unclaimed@" => (true, include_str!("../sql/fragments/refuse_unclaimed.plpgsql")),
+            "@ignore_errors@" => {
+                (self.mode == GuardMode::Observe, "exception when others then return null;\n")
+            }
+            _ => return None,
+        };
+        Some(if is_needed { text } else { "" })
+    }
+
+    /// The functions of this guard.
+    fn declared_functions(&self) -> impl Iterator<Item = &'static str> {
+        let is_declared = |function: &&str| match *function {
+            TAKE => self.epochs == Epochs::Tokens,
+            CHECK_KEY => self.layout.has_key_column(),
+            CONDITION => self.has_other_writers(),
+            _ => self.has_keys(),
+        };
+        FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS.into_iter().filter(is_declared))
+    }
+
+    /// Returns the SQL that defines the functions, and lets the writer roles call those for owners. `take` is
+    /// dropped, and recreated if needed, so that only current writers may call it.
+    pub(crate) fn functions(&self) -> String {
+        let parts = [
+            include_str!("../sql/functions.sql"),
+            "drop function if exists @schema@.@take@(bigint, bigint, text);\n",
+            match self.epochs {
+                Epochs::Operator => "",
+                Epochs::Tokens => include_str!("../sql/takes.sql"),
+                Epochs::Database => include_str!("../sql/keys/functions.sql"),
+            },
+            if self.layout.has_key_column() {
+                include_str!("../sql/keys/check_key.sql")
+            } else {
+                include_str!("../sql/keys/no_check_key.sql")
+            },
+            if self.has_other_writers() {
+                include_str!("../sql/condition.sql")
+            } else {
+                include_str!("../sql/no_condition.sql")
+            },
+        ];
+        let bodies: Vec<_> = self
+            .declared_functions()
+            .map(|function| (format!("@{function}_body@"), escape_literal(&self.body(function))))
+            .collect();
+        let mut values: Vec<_> = bodies.iter().map(|(name, body)| (name.as_str(), body.clone())).collect();
+        let key_functions = KEY_FUNCTIONS.map(|function| self.names.object(function)).join(", ");
+        values.push(("@worker_functions_text@", escape_literal(&key_functions)));
+        let for_owners = match self.epochs {
+            Epochs::Operator => String::new(),
+            Epochs::Tokens => self.grant_to_writers(
+                include_str!("../sql/by_lock.sql"),
+                &[
+                    format!("execute on function {}(bigint, bigint, text)", self.names.object(TAKE)),
+                    format!("select on sequence {}", self.names.object("floor")),
+                ],
+            ),
+            Epochs::Database => self.grant_to_writers(
+                include_str!("../sql/keys/by_lock.plpgsql"),
+                &[format!("execute on function {key_functions}")],
+            ),
+        };
+        self.fill(&parts.concat(), &values) + &for_owners
+    }
+
+    /// Returns the SQL that runs `by_lock`, which defines the functions that find a lock's fences by its name,
+    /// and grants the writer roles the privileges to call them.
+    fn grant_to_writers(&self, by_lock: &str, privileges: &[String]) -> String {
+        let usage = format!("usage on schema {SCHEMA}");
+        let mut lines = vec![format!("do {};", escape_literal(by_lock))];
+        for writer in self.layout.writers.iter().map(|writer| escape_identifier(writer)) {
+            let all = [&usage].into_iter().chain(privileges);
+            lines.extend(all.map(|privilege| format!("grant {privilege} to {writer};")));
+        }
+        lines.join("\n")
+    }
+
+    /// Returns the SQL that replaces `take` after the guard is removed, so that owners keep working.
+    pub(crate) fn unguarded_take(&self) -> String {
+        let body = escape_literal(&self.fill(include_str!("../sql/take_open.plpgsql"), &[]));
+        let take = self.names.object(TAKE);
+        format!(
+            "create or replace function {take}(old_floor bigint, token bigint, holder text) returns text \
+             language plpgsql as {body}"
+        )
+    }
+
+    /// Returns the SQL for the canary's table, trigger and reset function.
+    pub(crate) fn canary_objects(&self) -> String {
+        let key_column = self.layout.tables.first().and_then(|table| table.key_column.as_deref());
+        let row = format!(
+            "select {}::regclass::oid, true, {}, {}",
+            escape_literal(&self.names.object("thing")),
+            nullable_text(key_column),
+            key_column.is_some()
+        );
+        self.fill(
+            include_str!("../sql/canary.sql"),
+            &[("@reset_body@", escape_literal(&self.body("reset"))), ("@trigger@", self.attach(&row))],
+        )
+    }
+
+    /// Locks tables, given as an expression of type `oid[]`, so that their guard can be changed. Its error
+    /// names the blocking transactions.
+    pub(crate) fn lock_tables(&self, tables: &str, retry_for: Duration) -> String {
+        let body = self.fill(
+            include_str!("../sql/lock.plpgsql"),
+            &[("@tables@", tables.to_owned()), ("@retry_for@", interval(retry_for))],
+        );
+        format!("do {}", escape_literal(&body))
+    }
+
+    /// Lets the owners of the guarded tables read what is in the schema: pg_dump reads all of it. Lets the
+    /// guard's functions use their sequences.
+    pub(crate) fn grant_readers(&self, tables: &str) -> String {
+        let body = self.fill(
+            include_str!("../sql/readers.plpgsql"),
+            &[("@tables@", tables.to_owned()), ("@base@", escape_literal(&self.names.plain("")))],
+        );
+        format!("do {};", escape_literal(&body))
+    }
+
+    /// Creates, replaces or disables triggers. `rows` is a query for each table's oid, whether it is declared,
+    /// its key column, and whether it needs the row trigger for that column.
+    pub(crate) fn attach(&self, rows: &str) -> String {
+        let body = self.fill(include_str!("../sql/attach.plpgsql"), &[("@rows@", rows.to_owned())]);
+        format!("do {}", escape_literal(&body))
+    }
+
+    /// Completes a move between one fence and a fence per key. It must come last in an installation, because
+    /// a rollback does not undo its changes to sequences.
+    pub(crate) fn switch_fences(&self) -> String {
+        format!("do {}", escape_literal(&self.fill(include_str!("../sql/switch_fences.plpgsql"), &[])))
+    }
+
+    /// The query for the declared tables and the state of their triggers.
+    pub(crate) fn guarded_tables(&self) -> String {
+        self.fill(include_str!("../queries/guarded_tables.sql"), &[])
+    }
+
+    /// The query for the declared tables that do not exist.
+    pub(crate) fn absent_tables(&self) -> String {
+        self.fill(include_str!("../queries/absent_tables.sql"), &[])
+    }
+
+    /// Gives locked tables, an expression of type `oid[]`, their declared triggers, or releases them if they are not
+    /// declared.
+    pub(crate) fn attach_or_release(&self, tables: &str) -> String {
+        let values = [
+            ("@tables@", tables.to_owned()),
+            ("@guarded_tables@", self.guarded_tables()),
+            ("@absent_tables@", self.absent_tables()),
+        ];
+        self.attach(&self.fill(include_str!("../queries/trigger_rows.sql"), &values))
+    }
+
+    /// The query for shared tables that have the guard and are not among `tables`, an expression of type
+    /// `oid[]`.
+    pub(crate) fn undeclared_tables(&self, tables: &str) -> String {
+        self.fill(include_str!("../queries/undeclared_tables.sql"), &[("@tables@", tables.to_owned())])
+    }
+
+    /// The hash of a guard whose functions have these bodies.
+    pub(crate) fn hash<'a>(&self, bodies: impl IntoIterator<Item = &'a str>) -> String {
+        let bodies: Vec<_> = bodies.into_iter().map(|body| self.normalise(body)).collect();
+        format!("sha256:{}", hash(bodies.iter().map(String::as_str)))
+    }
+
+    /// The hash of a guard installed from this template.
+    pub(crate) fn expected_hash(&self) -> String {
+        let bodies: Vec<_> = self.declared_functions().map(|function| self.body(function)).collect();
+        self.hash(bodies.iter().map(String::as_str))
+    }
+}
+
+/// The condition that a write has one claim for the lock, and that it is the owner's.
+const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextended(c, 0) = \
+    pg_sequence_last_value(@claim_oid@)) from unnest(string_to_array(claims, chr(10))) c where starts_with(c, \
+    @prefix@))";
+
+fn interval(duration: Duration) -> String {
+    format!("interval '{} ms'", duration.as_millis())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn template(names: ObjectNames, mode: GuardMode) -> GuardTemplate {
+        GuardTemplate {
+            operator: "o'perator".into(),
+            epochs: Epochs::Tokens,
+            patience: Duration::from_secs(2),
+            ..GuardTemplate::for_reading(names, mode, Layout::default())
+        }
+    }
+
+    #[test]
+    fn no_placeholder_is_left_and_names_fit() {
+        let names = ObjectNames::new("team'a", &"report-db.".repeat(20), "lock\"x");
+        let shared = serde_json::json!({
+            "connection": {"secretKeyRef": {"name": "s", "key": "url"}},
+            "sharedTables": [{"schema": "s", "name": "t", "keyColumn": "id"}],
+            "writerRoles": ["worker"],
+            "sharedWith": ["web"],
+        });
+        let shared = Layout::new(&serde_json::from_value(shared).unwrap());
+        for mode in [GuardMode::Observe, GuardMode::Enforce] {
+            for epochs in [Epochs::Operator, Epochs::Tokens, Epochs::Database] {
+                for layout in [Layout::default(), shared.clone()] {
+                    let real = GuardTemplate { layout, epochs, ..template(names.clone(), mode) };
+                    assert_is_complete(&real.for_canary());
+                    assert_is_complete(&real);
+                }
+            }
+        }
+    }
+
+    fn assert_is_complete(template: &GuardTemplate) {
+        let placeholder = regex::Regex::new("@[a-z_]+@").unwrap();
+        for text in [
+            template.objects(),
+            template.functions(),
+            template.canary_objects(),
+            template.switch_fences(),
+            template.guarded_tables(),
+            template.unguarded_take(),
+        ] {
+            assert_eq!(placeholder.find(&text), None, "{text}");
+        }
+        let names = &template.names;
+        for object in RELATIONS.into_iter().chain(FUNCTIONS).chain(OPTIONAL_FUNCTIONS).chain(ROLE_SEQUENCES) {
+            assert!(names.plain(object).len() <= 63 && names.key_trigger().len() <= 63);
+        }
+    }
+
+    /// The canary's guard is the boundary's guard: made from one template, and the same once the names are
+    /// taken out.
+    #[test]
+    fn guard_and_canary_differ_in_names_only_and_any_change_alters_the_hash() {
+        let names = ObjectNames::new("team", "report-db", "report-writer");
+        let real = template(names.clone(), GuardMode::Enforce);
+        let canary = template(names.canary(), GuardMode::Enforce);
+        for function in real.declared_functions() {
+            assert_eq!(
+                real.normalise(&real.body(function)),
+                canary.normalise(&canary.body(function)).replace("_canary", "")
+            );
+        }
+        assert_ne!(real.expected_hash(), template(names, GuardMode::Observe).expected_hash());
+        let other = GuardTemplate { operator: "other".into(), ..real.clone() };
+        let bodies: Vec<_> = real.declared_functions().map(|f| real.body(f)).collect();
+        assert_eq!(
+            other.hash(bodies.iter().map(String::as_str)),
+            real.expected_hash(),
+            "the installed hash does not depend on the reader"
+        );
+        assert_ne!(other.expected_hash(), real.expected_hash(), "another role needs an upgrade");
+        let changed: Vec<_> =
+            real.declared_functions().map(|f| real.body(f).replace("return null", "return  null")).collect();
+        assert_ne!(real.hash(changed.iter().map(String::as_str)), real.expected_hash());
+        assert_ne!(
+            GuardTemplate { epochs: Epochs::Operator, ..real.clone() }.expected_hash(),
+            real.expected_hash()
+        );
+    }
+}

@@ -1,0 +1,38 @@
+//! Checks that an owner can be terminated when it stalls in a transaction. Otherwise it delays its successor.
+
+use postgres_protocol::escape::escape_identifier;
+
+use super::{
+    installed::FenceRecord,
+    names::{ObjectNames, TAKE, TAKE_KEY},
+};
+use crate::{
+    api::PostgresBoundary, backends::postgres::connection::session::Session, boundary::error::BackendError,
+};
+
+/// Returns why a writer's session cannot be terminated, and the remedy.
+pub(crate) async fn obstacle(
+    session: &Session,
+    names: &ObjectNames,
+    spec: &PostgresBoundary,
+    record: &FenceRecord,
+) -> Result<Option<String>, BackendError> {
+    let take = if record.keys.is_some() { Some(TAKE_KEY) } else { record.takes.are_enabled.then_some(TAKE) };
+    let take = take.map(|function| names.object(function));
+    let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
+    let sql = include_str!("../queries/unterminable_login.sql");
+    let row = session.prepared(sql, &[&spec.writer_roles, &exempt, &take]).await?.pop();
+    Ok(row.map(|row| {
+        let (login, terminator): (&str, &str) = (row.get("login"), row.get("terminator"));
+        let subject = if take.is_some() { "takes run as role" } else { "the operator uses role" };
+        let role = escape_identifier(terminator);
+        let remedy = if row.get("is_superuser") {
+            "run the application as a role that is not a superuser".to_owned()
+        } else if row.get("may_call") {
+            format!("GRANT pg_signal_backend TO {role}")
+        } else {
+            format!("GRANT EXECUTE ON FUNCTION pg_terminate_backend TO {role}")
+        };
+        format!("{subject} {terminator:?}, which may not terminate the sessions of role {login:?}: {remedy}")
+    }))
+}

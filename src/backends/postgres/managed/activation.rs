@@ -1,0 +1,169 @@
+//! Reads and moves the fence of a managed guard. An activation first repairs an incomplete guard.
+
+use super::backend::{Postgres, install_error};
+use crate::{
+    api::GuardMode,
+    backends::postgres::{
+        audit::bypass,
+        connection::session::Session,
+        guard::{
+            self, activate,
+            install::{self, InstallError},
+            template::Epochs,
+        },
+    },
+    boundary::{backend::Observation, blocked, error::BackendError, fence::Activation},
+    epoch::{Epoch, Holder},
+};
+
+impl Postgres {
+    pub(super) async fn run_activation(
+        &self,
+        epoch: Epoch,
+        holder: Option<&Holder>,
+    ) -> Result<Activation, BackendError> {
+        let (mut session, mut turn) = if blocked::is_blocked(&self.blocked, self.names.plain("fence"), epoch)
+        {
+            self.database.for_blocked_activation().await?
+        } else {
+            self.database.for_activation(&self.declaration).await?
+        };
+        let mut record = guard::read_record(session.reader(), &self.names).await?;
+        if record.is_none() {
+            self.database.pool.release(session);
+            drop(turn);
+            (session, turn) = self.database.for_installation().await?;
+            record = guard::read_record(session.reader(), &self.names).await?;
+        }
+        // Boxed, so that the activations in the queue stay small.
+        let outcome = Box::pin(self.activate_on(&mut session, record, epoch, holder)).await?;
+        // A blocked activation may have left a COMMIT waiting.
+        if !matches!(outcome, Activation::Blocked(_)) {
+            self.database.pool.release(session);
+        }
+        drop(turn);
+        Ok(outcome)
+    }
+
+    async fn activate_on(
+        &self,
+        session: &mut Session,
+        record: Option<guard::FenceRecord>,
+        epoch: Epoch,
+        holder: Option<&Holder>,
+    ) -> Result<Activation, BackendError> {
+        if record.as_ref().is_some_and(|record| record.takes.are_enabled)
+            && let Some(outcome) = self.disable_takes(session, epoch, holder).await?
+        {
+            return Ok(outcome);
+        }
+        if record.as_ref().is_some_and(|record| record.keys.is_some()) {
+            // Takes keep raising the epoch, so it is compared only after the guard was replaced.
+            self.confirm_kind_of_fence(false).await?;
+        } else if let Some(ahead) = record.as_ref().and_then(|record| record.fence_above(&self.names, epoch))
+        {
+            // Neither wait for nor terminate the later owner's transactions.
+            return Ok(Activation::Superseded(ahead));
+        }
+        let guarded = self.ensure_guard(session).await;
+        if record.is_none() {
+            guarded.clone()?;
+        }
+        let outcome = self.move_fence(session, epoch, holder).await;
+        match outcome {
+            // The installed guard differs from the declared one. The transaction that blocked the
+            // installation may just have been terminated.
+            Ok(Activation::Activated | Activation::Unchanged) if guarded.is_err() => {
+                self.ensure_guard(session).await?;
+                // Once more, because that guard has to be on a synchronous standby as well.
+                activate::ensure_replicated(session).await.and(outcome)
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Removes the `take` function, because the lock has a Lease now. Returns the activation's result if it
+    /// cannot continue.
+    async fn disable_takes(
+        &self,
+        session: &mut Session,
+        epoch: Epoch,
+        holder: Option<&Holder>,
+    ) -> Result<Option<Activation>, BackendError> {
+        let template = self.template(session, Epochs::Operator);
+        let mut closed = install::disable_takes(session, &template).await;
+        if let Err(InstallError::Busy(_)) = closed {
+            // A worker stalls between `take` and COMMIT. Moving the fence terminates it; the caller checks
+            // the fence again afterwards.
+            if let outcome @ (Activation::Blocked(_) | Activation::Superseded(_)) =
+                self.move_fence(session, epoch, holder).await?
+            {
+                return Ok(Some(outcome));
+            }
+            closed = install::disable_takes(session, &template).await;
+        }
+        closed.map(|()| None).map_err(|error| install_error(error, Epochs::Operator))
+    }
+
+    /// Moves the fence, and tracks how long the activation has been blocked.
+    pub(super) async fn move_fence(
+        &self,
+        session: &mut Session,
+        epoch: Epoch,
+        holder: Option<&Holder>,
+    ) -> Result<Activation, BackendError> {
+        blocked::track(&self.blocked, self.names.plain("fence"), epoch, |since| {
+            activate::activate(session, &self.names, epoch, holder, self.patience(), since)
+        })
+        .await
+    }
+
+    /// Makes sure that the declared names carry the guard, and installs or repairs it otherwise. A table that
+    /// does not exist is skipped: the next owner may be the migration that creates it.
+    async fn ensure_guard(&self, session: &mut Session) -> Result<(), BackendError> {
+        let template = self.template(session, Epochs::Operator);
+        let installed = guard::read_without_canary(session.reader(), &template).await?;
+        if self.mode == GuardMode::Observe && installed.record.is_some() && !installed.has_keys() {
+            return Ok(());
+        }
+        if let Some(other) = installed.missing.iter().find(|missing| missing.is_other_relation) {
+            return Err(other.error.clone());
+        }
+        let unguarded = installed.unguarded_tables(&template, &self.declaration);
+        let is_guarded = installed.mode(&template) == Some(self.mode)
+            && !installed.has_keys()
+            && !unguarded.iter().any(|table| table.is_root);
+        if is_guarded && unguarded.is_empty() {
+            return Ok(());
+        }
+        for change in installed.differences(&template, &self.declaration).altered {
+            tracing::warn!(
+                boundary = self.names.boundary,
+                change,
+                "repairing the guard before an activation"
+            );
+        }
+        let lost = self.lost_generation(installed.record.as_ref()).await?;
+        let writers = &self.spec.writer_roles;
+        match install::install(session, &template, &self.declaration, lost).await {
+            // A partition that writers reach only through its guarded parent delays no owner. The examination
+            // reports it.
+            Err(InstallError::Failed(_))
+                if is_guarded && !bypass::may_write(session, &unguarded, writers).await? =>
+            {
+                Ok(())
+            }
+            repaired => repaired.map_err(|error| install_error(error, Epochs::Operator)),
+        }
+    }
+
+    pub(super) async fn read_fence(&self) -> Result<Observation, BackendError> {
+        let (session, _turn) = self.database.for_fence_read(&self.declaration).await?;
+        let record = guard::read_record(session.reader(), &self.names).await?;
+        self.database.pool.release(session);
+        Ok(Observation {
+            trusted: record.is_some(),
+            fence: record.and_then(|record| record.fence(&self.names)),
+        })
+    }
+}

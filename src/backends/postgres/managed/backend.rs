@@ -1,0 +1,275 @@
+//! The `Backend` implementation for a guard that the operator installs.
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+
+use super::audit::GuardAuditor;
+use crate::{
+    api::{Contract, GuardMode, PostgresBoundary, ShortDuration, WritesPerEpoch},
+    backends::postgres::{
+        connection::session::Session,
+        database::Database,
+        guard::{
+            self,
+            install::{self, InstallError},
+            layout::Layout,
+            names::{BoundaryRef, ObjectNames},
+            script::installation,
+            template::{Defects, Epochs, GuardTemplate},
+        },
+        monitor::snapshot::PolledBoundary,
+    },
+    boundary::{
+        access::{ConnectionSource, Connector},
+        backend::{
+            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+        },
+        blocked::{BlockedActivations, DEFAULT_PATIENCE},
+        error::BackendError,
+        fence::{Activation, Owner},
+        proof::{ClaimForm, Examination, GuardScope, Profile},
+        report::{ExamineError, Report},
+    },
+};
+
+/// A boundary whose guard the operator installs.
+#[derive(Clone)]
+pub struct Postgres {
+    pub(super) database: Arc<Database>,
+    pub(super) names: ObjectNames,
+    pub(super) spec: PostgresBoundary,
+    pub(super) mode: GuardMode,
+    pub(super) declaration: guard::Declaration,
+    pub(super) blocked: BlockedActivations,
+    /// Whether the lock has `epochs: Database`; `None` if the lock is unknown.
+    pub(super) has_database_epochs: Option<bool>,
+    defects: Defects,
+}
+
+impl fmt::Debug for Postgres {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Postgres").field("boundary", &self.names.boundary).finish_non_exhaustive()
+    }
+}
+
+impl Postgres {
+    /// Creates the backend from a boundary's declaration.
+    pub fn new(
+        access: ConnectionSource,
+        id: BoundaryRef<'_>,
+        spec: PostgresBoundary,
+        mode: GuardMode,
+        blocked: BlockedActivations,
+    ) -> Self {
+        let names = ObjectNames::new(id.namespace, id.boundary, id.lock);
+        let declaration = guard::Declaration { uid: id.uid.to_owned(), generation: id.generation };
+        Self {
+            database: Database::new(access.into()),
+            names,
+            spec,
+            mode,
+            declaration,
+            blocked,
+            has_database_epochs: None,
+            defects: Vec::new(),
+        }
+    }
+
+    /// States whether the lock has `epochs: Database`, which needs a fence per key. Without this call, an
+    /// installed guard keeps its kind of fence, unless the lock has a Lease.
+    #[must_use]
+    pub const fn with_database_epochs(mut self, has_database_epochs: bool) -> Self {
+        self.has_database_epochs = Some(has_database_epochs);
+        self
+    }
+
+    /// Reaches the database through what the operator's boundaries with the same settings share.
+    #[must_use]
+    pub(crate) fn with_database(mut self, database: Arc<Database>) -> Self {
+        self.database = database;
+        self
+    }
+
+    /// Shares the connections of another backend, as in an operator. For tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_database_of(self, other: &Self) -> Self {
+        self.with_database(Arc::clone(&other.database))
+    }
+
+    /// Injects a defect for tests, by replacing text in the guard's templates.
+    #[must_use]
+    pub fn with_defect(mut self, original: &str, replacement: &str) -> Self {
+        self.defects.push((original.to_owned(), replacement.to_owned()));
+        self
+    }
+
+    /// The proof profile of a managed guard.
+    pub(super) const PROFILE: Profile = Profile {
+        contract: Contract::AfterActivation,
+        writes: WritesPerEpoch::Many,
+        claim: ClaimForm::Text,
+        names_holder: true,
+        judges: GuardScope::Everything,
+        stays_on_connection: true,
+    };
+
+    pub(super) fn polled(&self) -> PolledBoundary {
+        PolledBoundary {
+            template: GuardTemplate::for_reading(self.names.clone(), self.mode, Layout::new(&self.spec)),
+            spec: self.spec.clone(),
+            managed: Some(self.declaration.clone()),
+            auditor: Box::new(GuardAuditor),
+        }
+    }
+
+    pub(super) fn patience(&self) -> Duration {
+        self.spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get)
+    }
+
+    /// Returns the template to install.
+    pub(super) fn template(&self, session: &Session, epochs: Epochs) -> GuardTemplate {
+        GuardTemplate {
+            names: self.names.clone(),
+            mode: self.mode,
+            operator: session.user.clone(),
+            layout: Layout::new(&self.spec),
+            epochs,
+            patience: self.patience(),
+            defects: self.defects.clone(),
+            is_previous_version: false,
+        }
+    }
+
+    /// Fails if the API server's lock needs another kind of fence. A change of the kind voids every claim, so a
+    /// process with an outdated cache must not make it.
+    pub(super) async fn confirm_kind_of_fence(&self, has_keys: bool) -> Result<(), BackendError> {
+        let name = self.names.lock.rsplit('/').next().unwrap_or_default();
+        if self.database.access.has_database_epochs(name).await?.is_some_and(|current| current != has_keys) {
+            return Err(BackendError::Unreachable(format!(
+                "the coordinator of FencedLock {name:?} has changed"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns a later installed generation that the API server lost in a restore. Fails if the API server
+    /// does have a later one, because this process is then stale.
+    pub(super) async fn lost_generation(
+        &self,
+        record: Option<&guard::FenceRecord>,
+    ) -> Result<Option<i64>, BackendError> {
+        let Some(later) = record.and_then(|record| record.later_generation(&self.declaration)) else {
+            return Ok(None);
+        };
+        let name = self.names.boundary.rsplit('/').next().unwrap_or_default();
+        let is_lost = self
+            .database
+            .access
+            .is_current_generation(name, &self.declaration.uid, self.declaration.generation)
+            .await?;
+        if is_lost { Ok(Some(later)) } else { Err(self.declaration.superseded_error(later)) }
+    }
+}
+
+/// Converts an installation failure into an error that includes the fix.
+pub(super) fn install_error(error: InstallError, epochs: Epochs) -> BackendError {
+    match error {
+        InstallError::Busy(reason) => BackendError::Refused(format!(
+            "the operator cannot install the guard while open transactions write to the tables: {reason}. \
+             It will retry. Terminate any transaction that stays open"
+        )),
+        InstallError::Failed(BackendError::Refused(reason)) => BackendError::Refused(format!(
+            "the operator cannot install the guard: {reason}. Grant its role the privileges listed in \
+             docs/postgres.md, or apply the output of `fencedlock guard print{}`",
+            epochs.print_flag()
+        )),
+        InstallError::Failed(other) => other,
+    }
+}
+
+/// Removes a guard permanently, so that it refuses no more writes. Returns the tables that it guarded.
+///
+/// # Errors
+/// When the database cannot be reached or refuses; then nothing was changed.
+pub async fn remove(
+    access: &ConnectionSource,
+    namespace: &str,
+    boundary: &str,
+) -> Result<Vec<String>, BackendError> {
+    let mut session = Connector::from(access.clone()).connection_config().await?.connect().await?;
+    install::remove(&mut session, &ObjectNames::new(namespace, boundary, "")).await
+}
+
+/// The name of the trigger by which the guard of a boundary is known on its tables.
+pub fn trigger(namespace: &str, boundary: &str, lock: &str) -> String {
+    ObjectNames::new(namespace, boundary, lock).trigger()
+}
+
+/// Returns an idempotent script that installs the guard manually, for when the operator's role lacks the
+/// privileges.
+pub fn script(id: BoundaryRef<'_>, spec: &PostgresBoundary, mode: GuardMode, operator: &str) -> String {
+    installation(&script_template(id, spec, mode, operator, Epochs::Operator))
+}
+
+/// The template for a script that an administrator applies.
+pub(in crate::backends::postgres) fn script_template(
+    id: BoundaryRef<'_>,
+    spec: &PostgresBoundary,
+    mode: GuardMode,
+    operator: &str,
+    epochs: Epochs,
+) -> GuardTemplate {
+    GuardTemplate {
+        names: ObjectNames::new(id.namespace, id.boundary, id.lock),
+        mode,
+        operator: operator.to_owned(),
+        layout: Layout::new(spec),
+        epochs,
+        patience: spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get),
+        defects: Vec::new(),
+        is_previous_version: false,
+    }
+}
+
+impl Backend for Postgres {
+    fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+        self.read_fence().boxed()
+    }
+
+    fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+        self.run_activation(owner.epoch, owner.holder.as_ref()).boxed()
+    }
+
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
+        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
+    }
+
+    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+        self.queue_report(request, Urgency::Routine).flatten().boxed()
+    }
+
+    fn queue_report<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedReport<'a>> {
+        self.database.queue_examination(urgency, |since| self.run_examination(request, since)).boxed()
+    }
+
+    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
+        self.follow_with_polls(on_change, Arc::new(drop))
+    }
+
+    fn follow_with_polls(
+        &self,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Option<BoxFuture<'static, ()>> {
+        Some(self.database.follow(self.polled(), on_change, on_poll))
+    }
+}

@@ -1,0 +1,398 @@
+//! Examines a managed guard: audits it, installs what is missing, and runs the probes.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{
+    audit::Audit,
+    backend::{Postgres, install_error},
+};
+use crate::{
+    api::{GuardMode, LimitName, ShortDuration},
+    backends::postgres::{
+        audit::{
+            bypass, server,
+            sharing::{self, Sharing},
+        },
+        connection::session::{ConnectionConfig, Session, sql_error},
+        guard::{
+            self, activate, install, keys, observed, roles_in_use,
+            template::{Epochs, GuardTemplate},
+            termination,
+        },
+        monitor::snapshot::{Digests, digest},
+        proof::{canary, probes, takes},
+    },
+    boundary::{
+        backend::{ExamineRequest, MovedBy},
+        error::BackendError,
+        fence::{Activation, Fence},
+        proof::{Examination, NamedLimit, Outcome, Probe, ProbeResults, limit_detail},
+        report::{ExamineError, KeepPartial, Report},
+    },
+    epoch::{Epoch, EpochFloor},
+};
+
+impl Postgres {
+    /// Examines the boundary. It may use the reads of other examinations that began at or after `since`.
+    pub(super) async fn run_examination(
+        &self,
+        request: &ExamineRequest,
+        since: Instant,
+    ) -> Result<Report, ExamineError> {
+        let (primary, mut session) = self.database.connect(since).await?;
+        session.lock_canary(self.names.advisory_lock_key()).await?;
+        let report = self.examine_on(&mut session, &primary.config, request, since).await?;
+        let examination = &report.examination;
+        let is_complete =
+            examination.unfinished.is_none() && examination.answers.iter().all(ProbeResults::are_passed);
+        if is_complete && session.unlock_canary().await {
+            self.database.pool.release(session);
+        }
+        Ok(report)
+    }
+
+    async fn examine_on(
+        &self,
+        session: &mut Session,
+        target: &ConnectionConfig,
+        request: &ExamineRequest,
+        since: Instant,
+    ) -> Result<Report, ExamineError> {
+        let record = match request.moved_by {
+            MovedBy::Operator => None,
+            _ => guard::read_record(session.reader(), &self.names).await?,
+        };
+        let template = self.template(session, self.epochs(request.moved_by, record.as_ref()));
+        let installed = guard::read(session.reader(), &template).await?;
+        self.lost_generation(installed.record.as_ref()).await?;
+        let before = installed.differences(&template, &self.declaration);
+        let altered = self.describe_alteration(request, &installed, &before);
+        let has_guard = installed.has_guard();
+        let contradicts_proof = !installed.missing.is_empty()
+            || installed.lacks_trigger()
+            || installed.mode(&template) != Some(self.mode)
+            || installed.has_keys() != template.has_keys()
+            || keys::require_key_columns(&template, &installed).is_err()
+            || installed.record.as_ref().is_some_and(|record| record.takes.are_refused());
+        let mut report = Report::from(Examination {
+            guard_altered: altered,
+            fence: installed.fence(&self.names),
+            ..Examination::begun(Self::PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
+        });
+        report.last_claim_at = installed.record.as_ref().and_then(|record| record.last_claim_at);
+        let result = self.audit_and_probe(
+            (target, since),
+            session,
+            &template,
+            installed,
+            request.moved_by.floor(),
+            &mut report,
+        );
+        let Err(error) = result.await else { return Ok(report) };
+        report.voids_proof = contradicts_proof;
+        let keep = if fence_differs_from_owner(request, &report.examination) {
+            KeepPartial::Always
+        } else {
+            KeepPartial::OnlyFindings { has_guard }
+        };
+        report.interrupted(error, keep)
+    }
+
+    /// Describes how the installed guard was altered, unless a repair was already requested.
+    fn describe_alteration(
+        &self,
+        request: &ExamineRequest,
+        installed: &guard::InstalledGuard,
+        before: &guard::Differences,
+    ) -> Option<String> {
+        let is_gone = request.is_known && installed.record.is_none();
+        let gone = is_gone.then(|| {
+            format!(
+                "the fence of {} is missing from this database, along with its guard",
+                self.names.boundary
+            )
+        });
+        let first = gone.or_else(|| before.altered.first().cloned()).filter(|_| !request.repair)?;
+        let more = crate::util::text::and_more(before.altered.len().saturating_sub(1));
+        Some(format!("{first}{more}: the installed guard was modified. The operator will reinstall it"))
+    }
+
+    /// Audits, installs and probes the guard. On failure, `report` keeps the findings so far.
+    async fn audit_and_probe(
+        &self,
+        (target, since): (&ConnectionConfig, Instant),
+        session: &mut Session,
+        template: &GuardTemplate,
+        mut installed: guard::InstalledGuard,
+        floor: Option<EpochFloor>,
+        report: &mut Report,
+    ) -> Result<(), ExamineError> {
+        let examination = &mut report.examination;
+        // Audit first, because the installation would hide that a new partition was unguarded until now.
+        let facts = self.database.facts(session, since).await.map_err(bypass::audit_failed)?;
+        let audit = Audit::read(session, &facts, template, &self.spec, &installed)
+            .await
+            .map_err(bypass::audit_failed)?;
+        let findings = digest(&audit.findings(&self.spec));
+        let Audit { bypasses, sharing } = audit;
+        examination.bypasses = bypasses;
+        examination.shared = install::conflicting_guard(&session.client, template, &installed.tables).await?;
+        examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
+        let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
+
+        let kept;
+        let mut template = template;
+        if is_sound && installed.differences(template, &self.declaration).is_incomplete {
+            kept = self.install_or_keep(session, template, &installed).await?;
+            examination.notes.extend(kept.as_ref().map(earlier_version_note));
+            template = kept.as_ref().unwrap_or(template);
+            installed = guard::read(session.reader(), template).await?;
+        }
+        if let Some(floor) = floor
+            && let Some(record) = &installed.record
+            && (record.takes.are_enabled || record.keys.is_some())
+            && self.raise_floor(session, record, floor).await?
+        {
+            installed = guard::read(session.reader(), template).await?;
+        }
+        installed.require_tables()?;
+        keys::require_key_columns(template, &installed).map_err(ExamineError::VoidsProof)?;
+        self.inspect_server(session, template, &installed, findings, examination)
+            .await
+            .map_err(bypass::audit_failed)?;
+        examination.limits.extend(sharing.limit(&self.spec));
+        if is_sound {
+            takes::check_execute_privilege(session, template).await?;
+        }
+        record_guard_state(session, template, &installed, examination).await?;
+        if let Some(record) = &installed.record {
+            report.cannot_terminate = termination::obstacle(session, &self.names, &self.spec, record).await?;
+        }
+        if let Some(record) = installed.record.as_ref().filter(|record| record.keys.is_some()) {
+            if is_sound {
+                let retention = self.spec.key_retention.map_or(keys::DEFAULT_RETENTION, ShortDuration::get);
+                let failure = keys::sweep(session, template, retention).await.err();
+                examination
+                    .notes
+                    .extend(failure.map(|error| format!("expired keys were not deleted: {error}")));
+            }
+            report.keys = Some(keys::summary(session, template, record).await?);
+        }
+
+        if self.mode == GuardMode::Observe {
+            report.observed_writers = observed::writers(session, template, &installed.tables).await?;
+        } else if is_sound {
+            activate::ensure_replicated(session).await?;
+            self.probe((target, since), session, template, &installed, &sharing, examination).await?;
+        }
+        // Added last: an interrupted examination that would drop a limit voids the proof.
+        if template.has_keys() {
+            let name = LimitName::TicketOrderNotChecked;
+            examination.limits.push(NamedLimit { name, detail: limit_detail(name).to_owned() });
+        }
+        Ok(())
+    }
+
+    /// Installs or upgrades the guard. If the server refuses and an earlier version's guard is sufficient,
+    /// keeps that one and returns the template to examine it with.
+    async fn install_or_keep(
+        &self,
+        session: &mut Session,
+        template: &GuardTemplate,
+        installed: &guard::InstalledGuard,
+    ) -> Result<Option<GuardTemplate>, BackendError> {
+        let refusal = match self.install(session, template).await {
+            Err(refusal @ BackendError::Refused(_)) => refusal,
+            result => return result.map(|()| None),
+        };
+        let previous = template.previous_version();
+        let is_previous_complete = !guard::read(session.reader(), &previous)
+            .await?
+            .differences(&previous, &self.declaration)
+            .is_incomplete;
+        // The versions before it cannot detect whether the application uses an exempt role.
+        let is_usable = is_previous_complete
+            || installed.is_usable_earlier_version(template)
+                && (self.mode == GuardMode::Observe || self.spec.exempt_roles.is_empty());
+        if is_usable { Ok(Some(previous)) } else { Err(refusal) }
+    }
+
+    /// Adds the server's identity, durability and limits to `examination`, and tells the poller what was examined.
+    /// `findings` is the digest of the audit.
+    async fn inspect_server(
+        &self,
+        session: &Session,
+        template: &GuardTemplate,
+        installed: &guard::InstalledGuard,
+        findings: String,
+        examination: &mut Examination,
+    ) -> Result<(), BackendError> {
+        let guard = self.polled().snapshot(session, installed).await?.digests;
+        let server = server::inspect(session, installed).await?;
+        let examined = Digests { audit: Some(findings), server: Some(digest(&server.risks)), ..guard };
+        self.database.poller.record_examined(&self.names.boundary, examined);
+        examination.server = server.identity;
+        examination.not_durable = server.not_durable;
+        examination.limits = server.limits;
+        examination.notes.extend(server.notes);
+        if let Some(record) = &installed.record {
+            examination
+                .limits
+                .extend(roles_in_use::check(session, template, &self.spec, record).await?.limit);
+            examination.limits.extend(sharing::no_claim_seen(template, record));
+        }
+        examination.notes.extend(sharing::unlisted_writers(session, &self.spec, installed).await?);
+        Ok(())
+    }
+
+    async fn probe(
+        &self,
+        (target, since): (&ConnectionConfig, Instant),
+        session: &Session,
+        template: &GuardTemplate,
+        installed: &guard::InstalledGuard,
+        sharing: &Sharing,
+        examination: &mut Examination,
+    ) -> Result<(), BackendError> {
+        // Prefer a writer that needs a claim, because more probes apply to it.
+        let writers = self.spec.writer_roles.iter().map(String::as_str);
+        let writer = writers.min_by_key(|writer| sharing.admits_unclaimed(writer));
+        // Stored after each step, so that a later error loses no failed probe.
+        let answers =
+            examination.answers.insert(probes::on_tables(session, template, installed, sharing).await?);
+        // Without a writer role, the operator's role writes, and it is a member of the roles in `sharedWith`.
+        let may_omit_claim =
+            writer.map_or_else(|| template.has_other_writers(), |writer| sharing.admits_unclaimed(writer));
+        let prove = async {
+            let mut results = ProbeResults::default();
+            let run = async {
+                let (writing, open) = target.connect_writers(session).await?;
+                let mut canary = canary::PostgresCanary::new(template, writer, session, writing, open);
+                canary.prove(&Self::PROFILE, may_omit_claim, &mut results).await
+            };
+            let outcome = run.await;
+            (results, outcome)
+        };
+        // The guard of an earlier version is represented only by its own canary.
+        let guard = if installed.is_as_rendered(template) {
+            template.canary_kind()
+        } else {
+            self.names.boundary.clone()
+        };
+        let kind = format!("{guard} {writer:?} {may_omit_claim}");
+        self.database.prove_once((session, since, kind), answers, Box::pin(prove)).await?;
+        if writer.is_none() {
+            let reason = "spec.postgres.writerRoles is empty, so no probe can run: list the roles that \
+                          your applications write as";
+            answers.add(Probe::CurrentAccepted, Outcome::Inconclusive(reason.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The source of the epochs. If the lock is missing or unreadable, the installed functions decide.
+    fn epochs(&self, moved_by: MovedBy, record: Option<&guard::FenceRecord>) -> Epochs {
+        let has_keys =
+            self.has_database_epochs.unwrap_or_else(|| record.is_some_and(|record| record.keys.is_some()));
+        match moved_by {
+            MovedBy::Operator => Epochs::Operator,
+            _ if has_keys => Epochs::Database,
+            MovedBy::Unknown if !record.is_some_and(|record| record.takes.are_enabled) => Epochs::Operator,
+            MovedBy::Unknown | MovedBy::Owners { .. } => Epochs::Tokens,
+        }
+    }
+
+    async fn install(&self, session: &mut Session, template: &GuardTemplate) -> Result<(), BackendError> {
+        let _turn = self.database.examination_installs.enter(async {}).await;
+        let record = guard::read_record(session.reader(), &self.names).await?;
+        let lost = self.lost_generation(record.as_ref()).await?;
+        if record.is_some_and(|record| record.keys.is_some() != template.has_keys()) {
+            self.confirm_kind_of_fence(template.has_keys()).await?;
+        }
+        let installed = async {
+            install::install(session, template, &self.declaration, lost).await?;
+            let installed = guard::read(session.reader(), template).await?;
+            install::attach_deferred(session, template, &self.declaration, &installed).await
+        };
+        installed.await.map_err(|error| install_error(error, template.epochs))
+    }
+
+    /// Applies `spec.epochFloor` of an external lock. Tokens acquired under an earlier floor become invalid,
+    /// and an owner below the floor loses the fence. With keys, every owner does. Returns whether anything changed.
+    async fn raise_floor(
+        &self,
+        session: &mut Session,
+        record: &guard::FenceRecord,
+        floor: EpochFloor,
+    ) -> Result<bool, BackendError> {
+        let Ok(floor_epoch) = Epoch::new(floor) else { return Ok(false) };
+        let number = i64::try_from(floor).unwrap_or(i64::MAX);
+        let (is_raised, is_closed) = if record.keys.is_some() {
+            (true, record.has_applied_floor(floor_epoch))
+        } else {
+            let is_closed = record.fence(&self.names).is_some_and(|fence| fence.epoch >= floor_epoch);
+            (record.takes.floor >= number, is_closed)
+        };
+        if !is_raised {
+            // Raise the floor first, or an old token could take the closed fence. Workers refused so far can
+            // now succeed, so reset their count.
+            let floor = self.names.object("floor");
+            let refused = self.names.object("refused_takes");
+            let raise = format!("select setval('{floor}', $1), setval('{refused}', 1, false)");
+            session.client.execute(&raise, &[&number]).await.map_err(|error| sql_error(&error))?;
+        }
+        if is_closed {
+            return Ok(!is_raised);
+        }
+        let deadline = Instant::now() + self.patience() + Duration::from_secs(2);
+        loop {
+            match self.move_fence(session, floor_epoch, None).await? {
+                Activation::Blocked(_) if Instant::now() < deadline => {}
+                Activation::Blocked(by) => {
+                    return Err(BackendError::Refused(format!(
+                        "owners below epoch {floor} could not be fenced out: blocked by {by}"
+                    )));
+                }
+                // Any current owner took the fence under the new floor.
+                Activation::Activated | Activation::Unchanged | Activation::Superseded(_) => return Ok(true),
+            }
+        }
+    }
+}
+
+/// Says what an earlier version's guard lacks, and how to upgrade it.
+fn earlier_version_note(template: &GuardTemplate) -> String {
+    let snapshots =
+        if template.has_keys() { "" } else { " and admits an owner whose snapshot is older than its epoch" };
+    format!(
+        "the guard is from an earlier version, which records no time of the last claim{snapshots}: apply the output \
+         of `fencedlock guard print{}` again",
+        template.epochs.print_flag()
+    )
+}
+
+/// Adds the guard's hash, fence and refusal counts to `examination`.
+async fn record_guard_state(
+    session: &Session,
+    template: &GuardTemplate,
+    installed: &guard::InstalledGuard,
+    examination: &mut Examination,
+) -> Result<(), BackendError> {
+    let record = installed.record.as_ref();
+    examination.guard = installed.hash.clone().unwrap_or_default();
+    examination.fence = installed.fence(&template.names);
+    examination.refused_takes =
+        record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
+    examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
+    examination.last_refused =
+        observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
+    Ok(())
+}
+
+/// Whether the fence differs from the lock's owner. It must then be raised, even if other checks failed.
+fn fence_differs_from_owner(request: &ExamineRequest, examination: &Examination) -> bool {
+    let owner =
+        request.owner.as_ref().map(|owner| Fence { epoch: owner.epoch, holder: owner.holder.clone() });
+    examination.fence.is_some() && owner.is_some() && examination.fence != owner
+}

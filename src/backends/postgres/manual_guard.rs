@@ -1,0 +1,86 @@
+//! `fencedlock guard` for PostgreSQL: the installation script and the removal of a managed guard.
+
+use futures::future::BoxFuture;
+
+use super::{
+    BoundaryRef,
+    guard::{script, template::Epochs},
+    managed::backend::script_template,
+    remove,
+};
+use crate::{
+    api::GuardMode,
+    boundary::manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
+};
+
+pub(crate) struct PostgresManualGuard;
+
+impl ManualGuard for PostgresManualGuard {
+    fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
+        let SetupRequest {
+            namespace,
+            boundary,
+            spec,
+            operator,
+            is_external_lock,
+            has_database_epochs,
+            worker_role,
+        } = *request;
+        let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
+        let mode = spec.mode.unwrap_or(GuardMode::Observe);
+        let reference =
+            BoundaryRef { namespace, boundary, lock: &spec.lock_ref.name, uid: "", generation: 0 };
+        let epochs = match (has_database_epochs, is_external_lock) {
+            (true, _) => Epochs::Database,
+            (false, true) => Epochs::Tokens,
+            (false, false) => Epochs::Operator,
+        };
+        let template = script_template(reference, postgres, mode, operator, epochs);
+        if let Some(worker) = worker_role {
+            if postgres.shared_with.iter().any(|role| role == worker) || worker == operator {
+                return Err(format!(
+                    "--worker-role: {worker:?} is the operator's role or in sharedWith: choose a new name"
+                ));
+            }
+            return Ok(script::worker_role(&template, worker));
+        }
+        Ok(format!(
+            "-- The guard of WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
+             -- Apply it as the owner of the tables: psql URL -f FILE. That role needs CREATE on the \
+             database, or on schema fencedlock if it exists.\n\
+             -- The script is a single statement, so it is applied atomically.\n\n{}",
+            env!("CARGO_PKG_VERSION"),
+            script::installation(&template)
+        ))
+    }
+
+    fn accepts_url(&self, url: &str) -> bool {
+        // libpq's `key=value` format has no scheme.
+        url.split_once("://").is_none_or(|(scheme, _)| scheme.contains("postgres") || scheme.contains('='))
+    }
+
+    fn describe_removal(&self, request: &RemovalRequest<'_>) -> Result<String, String> {
+        Ok(format!(
+            "This removes the guard of {}/{}: any role with write privileges can then write to its tables. \
+             First delete the WriteBoundary, or the operator reinstalls the guard.",
+            request.namespace, request.boundary
+        ))
+    }
+
+    fn remove<'a>(&self, request: &'a RemovalRequest<'a>) -> BoxFuture<'a, Result<GuardRemoval, String>> {
+        Box::pin(async move {
+            let RemovalRequest { connection, namespace, boundary, .. } = *request;
+            let tables = remove(connection, namespace, boundary).await.map_err(|error| error.to_string())?;
+            let summary = if tables.is_empty() {
+                format!("no table of this database has a guard of {namespace}/{boundary}")
+            } else {
+                format!(
+                    "removed the guard of {namespace}/{boundary}: any role with write privileges can write \
+                     to {}",
+                    tables.join(", ")
+                )
+            };
+            Ok(GuardRemoval { summary, warning: None })
+        })
+    }
+}

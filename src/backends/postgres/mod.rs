@@ -1,0 +1,44 @@
+//! The backends for tables of a PostgreSQL database.
+//!
+//! Start with [`Postgres`], the managed guard. [`Conditional`] proves an application's own statement instead.
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `managed`, `conditional` | the two backends |
+//! | `database` | share connections and reads among boundaries |
+//! | `coverage` | read the tables that the writer roles may write |
+//! | `connection` | connect to the primary |
+//! | `guard` | install and read the guard, and move its fence |
+//! | `audit` | audit privileges and durability |
+//! | `proof` | probe the guard |
+//! | `monitor` | detect changes between examinations |
+//! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
+//!
+//! `sql/` holds the templates of installed objects, which are compared with their installed copies.
+//! `queries/` holds the operator's own queries.
+
+pub(crate) mod audit;
+pub(crate) mod conditional;
+pub(crate) mod connection;
+pub(super) mod coverage;
+mod database;
+mod guard;
+mod managed;
+pub(super) mod manual_guard;
+mod monitor;
+mod proof;
+pub(crate) mod worker;
+
+pub use conditional::backend::Conditional;
+pub(crate) use connection::session::{Session, sql_error};
+pub(crate) use database::{Database, Databases};
+pub use guard::names::BoundaryRef;
+pub use managed::backend::{Postgres, remove, script, trigger};
+
+// Names from earlier releases.
+#[doc(hidden)]
+pub use self::{BlockedActivations as Patience, BoundaryRef as Which, ConnectionSource as Access};
+pub use crate::boundary::{
+    access::ConnectionSource,
+    blocked::{BlockedActivations, DEFAULT_PATIENCE},
+};

@@ -1,0 +1,129 @@
+//! Reads cheap markers of many boundaries at once. A boundary's marker changes whenever its snapshot may have
+//! changed, so that only then does the snapshot have to be taken again.
+
+use std::time::Duration;
+
+use postgres_protocol::escape::escape_literal;
+use tokio::time::{error::Elapsed, timeout};
+
+use crate::{
+    api::GuardMode,
+    backends::postgres::{
+        connection::session::Session,
+        guard::{
+            installed::FenceRecord,
+            names::{ROLE_SEQUENCES, SCHEMA},
+            template::GuardTemplate,
+        },
+    },
+    boundary::error::BackendError,
+    util::{digest::hash, sql::render},
+};
+
+/// The number of fences in one query. It locks each one's table and sequences, and the server's lock table is
+/// shared with the applications.
+const BATCH: usize = 25;
+
+/// What a boundary's snapshot depends on, in addition to the catalogue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct MarkerQuery {
+    /// The select list and source of a row with the fence's state and epoch; `None` without a fence.
+    fence: Option<String>,
+    /// Whether it depends on the roles that are connected.
+    uses_sessions: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Marker {
+    pub(crate) digest: String,
+    /// The fence's epoch. It is not part of the digest, because every takeover changes it.
+    pub(crate) epoch: i64,
+}
+
+impl MarkerQuery {
+    /// The query for a managed guard.
+    pub(crate) fn of_guard(
+        template: &GuardTemplate,
+        mode: Option<GuardMode>,
+        record: &FenceRecord,
+        uses_sessions: bool,
+    ) -> Self {
+        let names = &template.names;
+        // A missing sequence fails the query, after which a new snapshot yields another one.
+        let value =
+            |sequence: &str| format!("pg_sequence_last_value({})", escape_literal(&names.object(sequence)));
+        let counters = [
+            ("refused", mode == Some(GuardMode::Observe)),
+            ("refused_takes", record.takes.are_enabled || record.takes.refused > 0),
+            ("claim_seen", template.has_other_writers()),
+        ];
+        let counters =
+            counters.into_iter().chain(ROLE_SEQUENCES.map(|sequence| (sequence, record.records_roles)));
+        let counters: Vec<_> =
+            counters.filter(|(_, is_used)| *is_used).map(|(sequence, _)| value(sequence)).collect();
+        let fence = format!(
+            "row(lock, nonce, declared, generation, guard, guarded, array[{}]::bigint[])::text as state, \
+             greatest(epoch, {}) as epoch from {}",
+            counters.join(", "),
+            value("epoch"),
+            names.object("fence")
+        );
+        Self { fence: Some(fence), uses_sessions }
+    }
+}
+
+/// Returns one marker for each query, or `None` if there is no query or the server refused it. Fails if the server
+/// does not respond to a statement within `limit`.
+pub(crate) async fn read(
+    session: &Session,
+    queries: &[Option<MarkerQuery>],
+    limit: Duration,
+) -> Result<Vec<Option<Marker>>, Elapsed> {
+    let mut markers = vec![None; queries.len()];
+    if queries.iter().all(Option::is_none) {
+        return Ok(markers);
+    }
+    let parameters = if session.server_version < 150_000 {
+        ""
+    } else {
+        "union all select oid, xmin from pg_parameter_acl"
+    };
+    let sql =
+        render(include_str!("../queries/catalogue_marker.sql"), &[("@parameter_privileges@", parameters)]);
+    let Ok(row) = timeout(limit, session.prepared_one(&sql, &[&SCHEMA])).await? else { return Ok(markers) };
+    let (catalogue, sessions): (&str, &str) = (row.get("catalogue"), row.get("sessions"));
+    for (queries, markers) in queries.chunks(BATCH).zip(markers.chunks_mut(BATCH)) {
+        let Ok(fences) = timeout(limit, read_fences(session, queries)).await? else { continue };
+        for ((query, fence), marker) in queries.iter().zip(fences).zip(markers) {
+            *marker = query.as_ref().zip(fence).map(|(query, (state, epoch))| {
+                // The query is part of the digest, because a snapshot may replace it by one that reads more.
+                let query_text = format!("{query:?}");
+                let sessions = if query.uses_sessions { sessions } else { "" };
+                Marker { digest: hash([&*session.identity, catalogue, sessions, &query_text, &state]), epoch }
+            });
+        }
+    }
+    Ok(markers)
+}
+
+/// The state and epoch for each query; `None` if its fence has lost its row.
+async fn read_fences(
+    session: &Session,
+    queries: &[Option<MarkerQuery>],
+) -> Result<Vec<Option<(String, i64)>>, BackendError> {
+    let mut fences = vec![Some((String::new(), 0)); queries.len()];
+    let mut selects = Vec::new();
+    for (index, query) in queries.iter().enumerate() {
+        if let Some(fence) = query.as_ref().and_then(|query| query.fence.as_ref()) {
+            selects.push(format!("select {index} as position, {fence}"));
+            fences[index] = None;
+        }
+    }
+    if !selects.is_empty() {
+        for row in session.prepared(&selects.join(" union all "), &[]).await? {
+            let index = usize::try_from(row.get::<_, i32>("position")).unwrap_or_default();
+            fences[index] = Some((row.get("state"), row.get("epoch")));
+        }
+    }
+    Ok(fences)
+}

@@ -1,0 +1,7 @@
+//! Detects changes between examinations. Start with `poll`.
+
+pub(crate) mod markers;
+pub(crate) mod poll;
+pub(crate) mod round;
+pub(crate) mod snapshot;
+pub(crate) mod writable;

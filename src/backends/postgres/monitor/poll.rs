@@ -1,0 +1,321 @@
+//! Checks the catalogue between examinations, and requests an examination when it changed.
+//!
+//! All boundaries with the same connection settings are checked together. Each round starts with a new connection,
+//! which notices a rejected login or another primary. It then reads the [`markers`], and takes a new snapshot only
+//! of the boundaries whose marker has changed.
+
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher, RandomState},
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use tokio::{sync::Notify, time::timeout};
+
+use super::{
+    markers::{self, Marker, MarkerQuery},
+    round::{Round, TIMEOUT},
+    snapshot::{Digests, PolledBoundary, Snapshot},
+};
+use crate::{
+    backends::postgres::connection::{
+        pool::Pool,
+        session::{Session, is_transient},
+    },
+    boundary::{
+        access::Connector,
+        backend::{Change, ChangeCallback, PollCallback},
+        error::BackendError,
+        report::ExamineError,
+    },
+};
+
+/// The time between two checks.
+pub(crate) const PERIOD: Duration = Duration::from_secs(10);
+/// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit an
+/// unchanged fault.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
+/// The number of boundaries from which two sessions stay open: one for the checks, and one for all other work. A new
+/// session has to load the metadata of every fence, which costs far more than reading them.
+const KEEP_SESSION_FROM: usize = 10;
+
+/// Runs the checks of one database's boundaries.
+#[derive(Default)]
+pub(crate) struct Poller {
+    /// By `namespace/name` of the boundary.
+    members: Mutex<BTreeMap<String, Weak<Member>>>,
+    joined: Notify,
+    /// Held by the member whose future runs the checks for all.
+    running: tokio::sync::Mutex<()>,
+}
+
+/// A boundary that is checked.
+pub(crate) struct Member {
+    subject: PolledBoundary,
+    on_change: ChangeCallback,
+    on_poll: PollCallback,
+    state: Mutex<MemberState>,
+}
+
+#[derive(Default)]
+struct MemberState {
+    was_tried: bool,
+    reported: LastReported,
+    /// The last snapshot, and the marker that was read before it.
+    last: Option<(Snapshot, Option<Marker>)>,
+    /// What examinations and coverage checks have evaluated since the last check.
+    examined: Digests,
+}
+
+impl Poller {
+    pub(crate) fn add(
+        &self,
+        subject: PolledBoundary,
+        on_change: ChangeCallback,
+        on_poll: PollCallback,
+    ) -> Arc<Member> {
+        let name = subject.template.names.boundary.clone();
+        let member = Arc::new(Member { subject, on_change, on_poll, state: Mutex::default() });
+        self.members.lock().insert(name, Arc::downgrade(&member));
+        self.joined.notify_one();
+        member
+    }
+
+    /// Has a member checked until the future is dropped.
+    pub(crate) async fn run(&self, _member: Arc<Member>, pool: &Pool, access: &Connector) {
+        let _running = self.running.lock().await;
+        // Boxed, because every member has this future and only one gets here.
+        Box::pin(self.check_forever(pool, access)).await;
+    }
+
+    async fn check_forever(&self, pool: &Pool, access: &Connector) {
+        let mut checker = Checker { pool, access, session: None, queries: 0, hasher: RandomState::new() };
+        let mut is_due = true;
+        let mut next_round = tokio::time::Instant::now();
+        loop {
+            let mut members = self.members();
+            let keeps_session = members.len() >= KEEP_SESSION_FROM;
+            if is_due {
+                next_round = tokio::time::Instant::now() + PERIOD;
+            } else {
+                members.retain(|member| !member.state.lock().was_tried);
+            }
+            pool.keep_one(keeps_session);
+            checker.check(&members, is_due).await;
+            checker.session.take_if(|_| !keeps_session);
+            is_due = tokio::select! {
+                biased;
+                () = tokio::time::sleep_until(next_round) => true,
+                () = self.joined.notified() => false,
+            };
+        }
+    }
+
+    fn members(&self) -> Vec<Arc<Member>> {
+        let mut members = self.members.lock();
+        members.retain(|_, member| member.strong_count() > 0);
+        members.values().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Records the state that an examination evaluates, for the next check to compare with. Two equal checks
+    /// do not show that nothing changed: a table can be created, proven and renamed between them.
+    pub(crate) fn record_examined(&self, boundary: &str, digests: Digests) {
+        let member = self.members.lock().get(boundary).and_then(Weak::upgrade);
+        if let Some(member) = member {
+            member.record_examined(digests);
+        }
+    }
+
+    /// Records what a coverage check has read, for the boundaries with these writer roles.
+    pub(crate) fn record_writable(&self, roles: &[String], digest: &str) {
+        for member in self.members().iter().filter(|member| member.subject.spec.writer_roles == roles) {
+            member.record_examined(Digests { writable: Some(digest.to_owned()), ..Digests::default() });
+        }
+    }
+}
+
+/// The connection of the checks.
+struct Checker<'a> {
+    pool: &'a Pool,
+    access: &'a Connector,
+    session: Option<Session>,
+    /// A hash of the marker queries that the session has prepared.
+    queries: u64,
+    hasher: RandomState,
+}
+
+impl Checker<'_> {
+    /// Checks the members, and tells each whether the server answered. An unavailable server is no evidence about
+    /// their guards.
+    async fn check(&mut self, members: &[Arc<Member>], are_all: bool) {
+        let queries: Vec<_> = members.iter().map(|member| member.begin_check()).collect();
+        let hash = self.hasher.hash_one(&queries);
+        if are_all && std::mem::replace(&mut self.queries, hash) != hash {
+            self.session = None;
+        }
+        if members.is_empty() {
+            return;
+        }
+        let mut unchecked = members;
+        if let Err(error) = self.check_each(&mut unchecked, &queries).await {
+            for member in unchecked {
+                (member.on_poll)(Err(error.clone()));
+            }
+        }
+    }
+
+    /// Removes each member from `unchecked` once it is checked. Fails if the server stops answering.
+    async fn check_each(
+        &mut self,
+        unchecked: &mut &[Arc<Member>],
+        queries: &[Option<MarkerQuery>],
+    ) -> Result<(), BackendError> {
+        let timed_out = |_| BackendError::TimedOut(TIMEOUT);
+        let session = match timeout(TIMEOUT, self.connect()).await.map_err(timed_out)? {
+            Ok(session) => session,
+            Err(ExamineError::VoidsProof(error)) => {
+                for member in *unchecked {
+                    member.report(Snapshot::failed(&error), None);
+                    (member.on_poll)(Ok(()));
+                }
+                return Ok(());
+            }
+            Err(ExamineError::Inconclusive(error)) => return Err(error),
+        };
+        let mut round = Round::begin(&session).await?;
+        let markers = markers::read(&session, queries, TIMEOUT).await.map_err(timed_out)?;
+        for (member, marker) in unchecked.iter().zip(markers) {
+            let snapshot = match member.unchanged(marker.as_ref()) {
+                Some(snapshot) => Ok(snapshot),
+                None => round.snapshot(&member.subject).await,
+            };
+            match snapshot {
+                Ok(mut snapshot) => {
+                    snapshot.digests.server.clone_from(&round.server);
+                    member.report(snapshot, marker);
+                }
+                Err(error @ (BackendError::Unreachable(_) | BackendError::TimedOut(_))) => return Err(error),
+                Err(error) if is_transient(&error) => {}
+                Err(error) => member.report(Snapshot::failed(&error), marker),
+            }
+            (member.on_poll)(Ok(()));
+            *unchecked = &unchecked[1..];
+        }
+        self.session = Some(session);
+        Ok(())
+    }
+
+    async fn connect(&mut self) -> Result<Session, ExamineError> {
+        let open = self.session.take();
+        let primary = self.pool.primary(self.access, tokio::time::Instant::now()).await?;
+        if let Some(session) = open
+            && primary.accepts(&session).await
+        {
+            return Ok(session);
+        }
+        let session = self.pool.session(&primary).await?;
+        // A locked fence delays the checks of the other boundaries by this much. A slow query must end before the
+        // step does, or the server would count as unreachable.
+        session.run("set lock_timeout = '2s'; set statement_timeout = '6s'").await?;
+        Ok(session)
+    }
+}
+
+impl Member {
+    /// Returns the query for its marker, if its last snapshot has one.
+    fn begin_check(&self) -> Option<MarkerQuery> {
+        let mut state = self.state.lock();
+        state.was_tried = true;
+        state.last.as_ref()?.0.marker_query.clone()
+    }
+
+    /// The last snapshot with the current epoch, if the marker shows that a new one would be the same.
+    fn unchanged(&self, marker: Option<&Marker>) -> Option<Snapshot> {
+        let (state, marker) = (self.state.lock(), marker?);
+        let (snapshot, before) = state.last.as_ref()?;
+        let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
+        (before.as_ref()?.digest == marker.digest && is_as_examined)
+            .then(|| Snapshot { epoch: marker.epoch, ..snapshot.clone() })
+    }
+
+    fn record_examined(&self, digests: Digests) {
+        let mut state = self.state.lock();
+        state.examined = digests.or(&state.examined);
+    }
+
+    fn report(&self, mut snapshot: Snapshot, marker: Option<Marker>) {
+        let mut state = self.state.lock();
+        if let Some((last, _)) = &state.last {
+            snapshot.digests = snapshot.digests.or(&last.digests);
+        }
+        let is_unexamined = std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
+        let has_changed = state.reported.update(snapshot.clone(), Instant::now());
+        state.last = Some((snapshot, marker));
+        drop(state);
+        if has_changed || is_unexamined {
+            (self.on_change)(Change::Guard);
+        }
+    }
+}
+
+/// The last snapshot that the operator knows of, with the latest epoch, and when it was taken.
+#[derive(Default)]
+struct LastReported(Option<(Snapshot, Instant)>);
+
+impl LastReported {
+    /// Returns whether a new snapshot calls for an examination.
+    fn update(&mut self, snapshot: Snapshot, now: Instant) -> bool {
+        let is_due = self.0.as_ref().map_or(!snapshot.confirms_status, |(before, at)| {
+            let may_refresh = now.duration_since(*at) >= REFRESH_INTERVAL;
+            before.digests != snapshot.digests
+                || snapshot.epoch < before.epoch
+                || before.would_refuse != snapshot.would_refuse && (before.would_refuse == 0 || may_refresh)
+                // A fault may have been repaired and repeated between two equal snapshots.
+                || snapshot.needs_repair && may_refresh
+        });
+        match &mut self.0 {
+            Some((before, _)) if !is_due => before.epoch = snapshot.epoch,
+            reported => *reported = Some((snapshot, now)),
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unchanged_fault_is_reported_once_a_minute_and_a_lower_epoch_at_once() {
+        let mut reported = LastReported::default();
+        let start = Instant::now();
+        for (second, epoch, is_due) in
+            [(0, 1, true), (10, 1, false), (60, 1, true), (70, 3, false), (80, 2, true)]
+        {
+            let snapshot = Snapshot { epoch, needs_repair: true, ..Snapshot::default() };
+            assert_eq!(
+                reported.update(snapshot, start + Duration::from_secs(second)),
+                is_due,
+                "at {second} s"
+            );
+        }
+    }
+
+    #[test]
+    fn the_first_count_is_reported_at_once_and_later_ones_once_a_minute() {
+        let mut reported = LastReported::default();
+        let start = Instant::now();
+        for (second, would_refuse, is_due) in
+            [(0, 0, false), (10, 0, false), (20, 5, true), (30, 9, false), (80, 9, true), (200, 9, false)]
+        {
+            let snapshot = Snapshot { would_refuse, confirms_status: true, ..Snapshot::default() };
+            assert_eq!(
+                reported.update(snapshot, start + Duration::from_secs(second)),
+                is_due,
+                "at {second} s"
+            );
+        }
+    }
+}

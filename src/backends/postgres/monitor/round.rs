@@ -1,0 +1,97 @@
+//! Takes the snapshots of one round of checks, and shares the reads that are the same for many boundaries.
+
+use std::{collections::HashMap, time::Duration};
+
+use super::{
+    snapshot::{PolledBoundary, Snapshot, digest},
+    writable,
+};
+use crate::{
+    backends::postgres::{
+        audit::{
+            bypass::DatabaseFacts,
+            server::{self, Risks},
+        },
+        connection::session::{Session, is_transient},
+        guard::{self, installed::InstalledGuard},
+    },
+    boundary::error::BackendError,
+};
+
+/// The timeout of each step. It ends the round, so that the next one does not inherit a connection that hangs.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
+
+/// One round of checks. Apart from the server's risks, it reads everything after the markers, and uses no read of an
+/// examination: a snapshot that is older than its marker would hide a change for good.
+pub(crate) struct Round<'a> {
+    session: &'a Session,
+    /// The digest of the server's risks.
+    pub(crate) server: Option<String>,
+    is_server_safe: bool,
+    facts: Option<Result<DatabaseFacts, BackendError>>,
+    /// By the writer roles.
+    writable: HashMap<Vec<String>, Option<String>>,
+}
+
+impl<'a> Round<'a> {
+    pub(crate) async fn begin(session: &'a Session) -> Result<Self, BackendError> {
+        let risks = step(server::risks(session)).await;
+        Ok(Self {
+            session,
+            is_server_safe: risks == Ok(Risks::default()),
+            server: comparable(risks.map(|risks| digest(&risks)))?,
+            facts: None,
+            writable: HashMap::new(),
+        })
+    }
+
+    /// Takes a new snapshot of a boundary.
+    pub(crate) async fn snapshot(&mut self, subject: &PolledBoundary) -> Result<Snapshot, BackendError> {
+        let session = self.session;
+        let installed = step(guard::read_without_canary(session.reader(), &subject.template)).await?;
+        let mut snapshot = step(subject.snapshot(session, &installed)).await?;
+        let findings = self.audit(subject, &installed).await;
+        snapshot.confirms_status &= self.is_server_safe && findings.as_ref().is_ok_and(Vec::is_empty);
+        snapshot.digests.audit = comparable(findings.map(|findings| digest(&findings)))?;
+        snapshot.digests.writable = self.writable(&subject.spec.writer_roles).await?;
+        if snapshot.digests.audit.is_none() || snapshot.digests.writable.is_none() {
+            snapshot.marker_query = None;
+        }
+        Ok(snapshot)
+    }
+
+    async fn audit(
+        &mut self,
+        subject: &PolledBoundary,
+        installed: &InstalledGuard,
+    ) -> Result<Vec<String>, BackendError> {
+        let facts = match self.facts.take() {
+            Some(facts) => facts,
+            None => step(DatabaseFacts::read(self.session)).await,
+        };
+        let facts = self.facts.insert(facts).as_ref().map_err(BackendError::clone)?;
+        step(subject.auditor.findings(self.session, facts, subject, installed)).await
+    }
+
+    async fn writable(&mut self, roles: &[String]) -> Result<Option<String>, BackendError> {
+        if let Some(digest) = self.writable.get(roles) {
+            return Ok(digest.clone());
+        }
+        let digest = comparable(step(writable::read(self.session, roles)).await.map(|(_, digest)| digest))?;
+        self.writable.insert(roles.to_vec(), digest.clone());
+        Ok(digest)
+    }
+}
+
+async fn step<T>(read: impl Future<Output = Result<T, BackendError>>) -> Result<T, BackendError> {
+    tokio::time::timeout(TIMEOUT, read).await.unwrap_or(Err(BackendError::TimedOut(TIMEOUT)))
+}
+
+/// Makes a refused read a digest of its own. Returns `None` after a conflict, and fails if the server did not answer.
+fn comparable(digest: Result<String, BackendError>) -> Result<Option<String>, BackendError> {
+    match digest {
+        Ok(digest) => Ok(Some(digest)),
+        Err(error @ BackendError::Refused(_)) => Ok((!is_transient(&error)).then(|| error.to_string())),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,172 @@
+//! The state of a boundary that polls compare: a few catalogue queries, and no probe.
+
+use futures::future::BoxFuture;
+
+use super::markers::MarkerQuery;
+use crate::{
+    api::{GuardMode, PostgresBoundary},
+    backends::postgres::{
+        audit::{bypass::DatabaseFacts, sharing},
+        connection::session::Session,
+        guard::{
+            installed::{Declaration, InstalledGuard},
+            names::{FUNCTIONS, OPTIONAL_RELATIONS, RELATIONS, ROLE_SEQUENCES, SCHEMA},
+            roles_in_use::{self, RolesInUse},
+            template::{GuardTemplate, OPTIONAL_FUNCTIONS},
+            termination,
+        },
+    },
+    boundary::error::BackendError,
+    util::digest::hash,
+};
+
+/// The boundary of which snapshots are taken.
+pub(crate) struct PolledBoundary {
+    /// A [template for reading](GuardTemplate::for_reading).
+    pub(crate) template: GuardTemplate,
+    pub(crate) spec: PostgresBoundary,
+    /// The declaration of a managed guard; `None` for a conditional update.
+    pub(crate) managed: Option<Declaration>,
+    pub(crate) auditor: Box<dyn Auditor>,
+}
+
+/// Runs the part of an examination that audits privileges. Polls compare its findings instead of the privileges, so a
+/// change that concerns other boundaries causes no examination.
+pub(crate) trait Auditor: Send + Sync {
+    /// Returns the findings, in a fixed order.
+    fn findings<'a>(
+        &'a self,
+        session: &'a Session,
+        facts: &'a DatabaseFacts,
+        subject: &'a PolledBoundary,
+        installed: &'a InstalledGuard,
+    ) -> BoxFuture<'a, Result<Vec<String>, BackendError>>;
+}
+
+/// Digests of everything whose change calls for an examination at once. `None` stands for a part that was not read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Digests {
+    /// The tables, the guard, and the privileges that it needs.
+    pub(crate) guard: Option<String>,
+    /// The findings of the [`Auditor`].
+    pub(crate) audit: Option<String>,
+    /// The targets that the writer roles may write.
+    pub(crate) writable: Option<String>,
+    /// The ways in which the server may lose a commit.
+    pub(crate) server: Option<String>,
+}
+
+impl Digests {
+    /// Takes the parts that were not read from `other`.
+    pub(crate) fn or(self, other: &Self) -> Self {
+        Self {
+            guard: self.guard.or_else(|| other.guard.clone()),
+            audit: self.audit.or_else(|| other.audit.clone()),
+            writable: self.writable.or_else(|| other.writable.clone()),
+            server: self.server.or_else(|| other.server.clone()),
+        }
+    }
+
+    fn of_guard(state: &impl std::fmt::Debug) -> Self {
+        Self { guard: Some(digest(state)), ..Self::default() }
+    }
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Snapshot {
+    pub(crate) digests: Digests,
+    /// The count of mode Observe.
+    pub(crate) would_refuse: i64,
+    /// The fence's epoch, which only a restore lowers.
+    pub(crate) epoch: i64,
+    /// Whether an installed guard needs repair.
+    pub(crate) needs_repair: bool,
+    /// Whether it shows, without an earlier snapshot to compare with, that nothing changed while the operator
+    /// was down.
+    pub(crate) confirms_status: bool,
+    /// Shows cheaply whether this snapshot still holds. Without it, each check takes a new one.
+    pub(crate) marker_query: Option<MarkerQuery>,
+}
+
+impl Snapshot {
+    /// A check that the server refused.
+    pub(crate) fn failed(error: &BackendError) -> Self {
+        Self { digests: Digests::of_guard(error), ..Self::default() }
+    }
+}
+
+impl PolledBoundary {
+    /// Takes a snapshot of a guard that was already read. It has only the digest of the guard.
+    pub(crate) async fn snapshot(
+        &self,
+        session: &Session,
+        installed: &InstalledGuard,
+    ) -> Result<Snapshot, BackendError> {
+        // It changes with a failover or a physical restore, which keep the catalogue as it is.
+        let started = &session.server_start;
+        let template = &self.template;
+        let tables = (&installed.tables, self.needed_privileges(session, installed).await?);
+        let Some(declaration) = &self.managed else {
+            let digests = Digests::of_guard(&(started, tables));
+            return Ok(Snapshot {
+                digests,
+                marker_query: Some(MarkerQuery::default()),
+                ..Snapshot::default()
+            });
+        };
+        let Some(record) = installed.record.as_ref().filter(|record| record.serves(declaration)) else {
+            return Ok(Snapshot { digests: Digests::of_guard(&tables), ..Snapshot::default() });
+        };
+        let RolesInUse { limit, is_settled } =
+            roles_in_use::check(session, template, &self.spec, record).await?;
+        let no_claim_seen = sharing::no_claim_seen(template, record);
+        let obstacle = termination::obstacle(session, &template.names, &self.spec, record).await?;
+        let limits = (limit.is_some(), no_claim_seen.is_some(), &obstacle);
+        let mode = installed.mode(template);
+        let needs_repair = mode.is_none() || installed.lacks_trigger();
+        let guard = (&installed.hash, record.oid, &record.nonce, record.is_unlogged, record.keys);
+        let would_refuse = if mode == Some(GuardMode::Observe) { record.refused } else { 0 };
+        Ok(Snapshot {
+            digests: Digests::of_guard(&(started, tables, guard, record.takes.are_refused(), limits)),
+            would_refuse,
+            epoch: record.epoch.max(record.sequence_epoch),
+            needs_repair,
+            confirms_status: !needs_repair
+                && installed.missing.is_empty()
+                && would_refuse == 0
+                && limit.is_none()
+                && obstacle.is_none()
+                && record.records_roles
+                && !record.takes.are_enabled
+                && record.keys.is_none()
+                && !template.layout.is_shared,
+            marker_query: Some(MarkerQuery::of_guard(template, mode, record, !is_settled)),
+        })
+    }
+
+    /// A digest of the privileges without which an installation, a probe or a take fails.
+    async fn needed_privileges(
+        &self,
+        session: &Session,
+        installed: &InstalledGuard,
+    ) -> Result<Option<String>, BackendError> {
+        let (names, canary) = (&self.template.names, self.template.names.canary());
+        let of_both = |object| [names.plain(object), canary.plain(object)];
+        let relations =
+            RELATIONS.into_iter().chain(OPTIONAL_RELATIONS).chain(ROLE_SEQUENCES).chain(["thing"]);
+        let relations: Vec<_> = relations.flat_map(of_both).collect();
+        let functions: Vec<_> =
+            FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).chain(["reset"]).flat_map(of_both).collect();
+        let (tables, roles) = (sharing::oids(installed), sharing::declared_roles(&self.spec));
+        let sql = include_str!("../queries/needed_privileges.sql");
+        Ok(session
+            .prepared_one(sql, &[&tables, &roles, &SCHEMA, &relations, &functions])
+            .await?
+            .get("digest"))
+    }
+}
+
+pub(crate) fn digest(state: &impl std::fmt::Debug) -> String {
+    hash([format!("{state:?}").as_str()])
+}

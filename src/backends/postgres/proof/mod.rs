@@ -1,0 +1,6 @@
+//! Probes a managed guard. Start with `canary`.
+
+pub(crate) mod canary;
+pub(crate) mod key_probes;
+pub(crate) mod probes;
+pub(crate) mod takes;

@@ -1,0 +1,6 @@
+//! Audits ACL rules and durability. Start with `bypass`.
+
+pub(crate) mod acl;
+pub(crate) mod append_only;
+pub(crate) mod bypass;
+pub(crate) mod patterns;

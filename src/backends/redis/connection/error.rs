@@ -1,0 +1,243 @@
+//! The errors of the Redis backend. Only this file inspects the driver's error codes and messages.
+
+use std::time::Duration;
+
+use redis::RedisError;
+use thiserror::Error;
+
+use crate::boundary::{error::BackendError, report::ExamineError};
+
+/// The timeout for a server's reply.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The classification of a driver error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Timeout,
+    /// The server closed the connection.
+    Disconnected,
+    /// Any other network or TLS error.
+    Network,
+    /// The server is running a long script.
+    Busy,
+    ClusterDown,
+    /// Another cluster node serves the key.
+    Moved,
+    /// The key's slot is being migrated.
+    Migrating,
+    /// The server is a replica, or has just become one.
+    NotPrimary,
+    WrongPassword,
+    LoginRequired,
+    PermissionDenied,
+    /// The server stores nothing: its memory or disk is full, or it has too few replicas.
+    WritesRejected,
+    TooManyClients,
+    /// `ACL SAVE` ran on a server without an `aclfile`.
+    NoAclFile,
+    /// `ACL SETUSER` ran, and rejected a rule.
+    InvalidAclRule,
+    /// The command was removed, or the file that it writes is read-only. A retry cannot succeed.
+    Unsupported,
+    /// Any other reply with the generic code `ERR`.
+    CommandFailed,
+    /// A reply with any other error code.
+    OtherReply,
+    /// An error without a code, such as a reply of an unexpected type.
+    Protocol,
+}
+
+impl Cause {
+    fn classify(error: &RedisError) -> Self {
+        let message = error.to_string();
+        let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| message.contains(phrase));
+        match error.code() {
+            _ if error.is_timeout() => Self::Timeout,
+            _ if error.is_connection_dropped() => Self::Disconnected,
+            _ if error.is_io_error() => Self::Network,
+            Some("BUSY") => Self::Busy,
+            Some("CLUSTERDOWN") => Self::ClusterDown,
+            Some("MOVED") => Self::Moved,
+            Some("ASK" | "TRYAGAIN") => Self::Migrating,
+            Some("READONLY" | "UNBLOCKED") => Self::NotPrimary,
+            Some("WRONGPASS") => Self::WrongPassword,
+            Some("NOAUTH") => Self::LoginRequired,
+            Some("NOPERM") => Self::PermissionDenied,
+            // An aborted transaction has the causes only in its message.
+            _ if mentions(&["OOM", "used memory", "MISCONF", "NOREPLICAS", "Not enough good replicas"]) => {
+                Self::WritesRejected
+            }
+            _ if mentions(&["max number of clients"]) => Self::TooManyClients,
+            Some("ERR") if mentions(&["not configured to use an ACL file"]) => Self::NoAclFile,
+            Some("ERR") if mentions(&["SETUSER modifier"]) => Self::InvalidAclRule,
+            Some("ERR") if mentions(&["Permission denied", "Read-only", "unknown command"]) => {
+                Self::Unsupported
+            }
+            Some("ERR") => Self::CommandFailed,
+            Some(_) => Self::OtherReply,
+            None => Self::Protocol,
+        }
+    }
+
+    pub(crate) const fn is_access_denied(self) -> bool {
+        matches!(self, Self::WrongPassword | Self::LoginRequired | Self::PermissionDenied)
+    }
+
+    /// Whether the command is removed or denied, as in managed services.
+    pub(crate) const fn is_command_unavailable(self) -> bool {
+        matches!(self, Self::PermissionDenied | Self::Unsupported | Self::CommandFailed)
+    }
+
+    /// Whether the request did not reach a server that could process it.
+    pub(crate) const fn is_unreachable(self) -> bool {
+        matches!(
+            self,
+            Self::Timeout
+                | Self::Disconnected
+                | Self::Network
+                | Self::Busy
+                | Self::ClusterDown
+                | Self::Moved
+                | Self::Migrating
+        )
+    }
+}
+
+/// A classified error of the driver.
+#[derive(Debug, Error)]
+#[error("{source}")]
+pub(crate) struct DriverError {
+    pub(crate) cause: Cause,
+    source: RedisError,
+}
+
+impl From<RedisError> for DriverError {
+    fn from(source: RedisError) -> Self {
+        Self { cause: Cause::classify(&source), source }
+    }
+}
+
+impl DriverError {
+    /// The error of a command, as the operator reports it.
+    pub(crate) fn to_backend(&self) -> BackendError {
+        match self.cause {
+            Cause::Timeout => BackendError::TimedOut(TIMEOUT),
+            Cause::Moved | Cause::Migrating => BackendError::Unreachable(format!(
+                "the Redis Cluster is migrating the keys to another node: wait for it to finish, or repair \
+                 it with redis-cli --cluster fix ({self})"
+            )),
+            Cause::PermissionDenied => BackendError::Refused(format!(
+                "{self}. Grant the operator's user the permissions that docs/redis.md lists, on every node"
+            )),
+            cause if cause.is_unreachable() => BackendError::Unreachable(self.to_string()),
+            _ => BackendError::Refused(self.to_string()),
+        }
+    }
+
+    fn connection_hint(&self) -> &'static str {
+        if self.cause == Cause::WrongPassword {
+            " Check the password. If a restart removed the operator's user, declare the users in the \
+             server's files (docs/redis.md)"
+        } else if self.to_string().contains("CertificateRequired") {
+            ". Add a client certificate to the Secret, as tls.crt and tls.key (docs/secrets.md)"
+        } else {
+            ""
+        }
+    }
+}
+
+/// Any failure inside the backend. It becomes a [`BackendError`] at the trait.
+#[derive(Debug, Error)]
+#[error("{}", self.to_backend())]
+pub(crate) enum RedisFailure {
+    Command(#[from] DriverError),
+    /// Connecting to `address` failed. `field` is the spec field that references the URL.
+    Connect {
+        field: &'static str,
+        address: String,
+        source: DriverError,
+    },
+    /// A failure that the driver did not report, such as an invalid spec or a missing Secret.
+    Other(#[from] BackendError),
+}
+
+impl RedisFailure {
+    pub(crate) const fn refused(message: String) -> Self {
+        Self::Other(BackendError::Refused(message))
+    }
+
+    pub(crate) const fn unreachable(message: String) -> Self {
+        Self::Other(BackendError::Unreachable(message))
+    }
+
+    pub(crate) const fn driver_cause(&self) -> Option<Cause> {
+        match self {
+            Self::Command(source) | Self::Connect { source, .. } => Some(source.cause),
+            Self::Other(_) => None,
+        }
+    }
+
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self.to_backend(), BackendError::Refused(_))
+    }
+
+    /// Whether this is evidence against the last proof. The proven server accepted the operator's login and
+    /// every check, so a refusal is, unless it only shows a lack of capacity.
+    pub(crate) fn voids_proof(&self) -> bool {
+        self.is_refusal()
+            && !matches!(self.driver_cause(), Some(Cause::WritesRejected | Cause::TooManyClients))
+    }
+
+    pub(crate) fn to_backend(&self) -> BackendError {
+        match self {
+            Self::Command(source) => source.to_backend(),
+            Self::Connect { field, address, source } => {
+                let hint = source.connection_hint();
+                match source.to_backend() {
+                    BackendError::Refused(reason) => BackendError::Refused(format!(
+                        "{field}: the server at {address} refuses the connection: {reason}{hint}"
+                    )),
+                    _ => BackendError::Unreachable(format!("{field}: {address}: {source}{hint}")),
+                }
+            }
+            Self::Other(error) => error.clone(),
+        }
+    }
+
+    pub(crate) fn into_backend(self) -> BackendError {
+        self.to_backend()
+    }
+
+    pub(crate) fn into_examine_error(self) -> ExamineError {
+        if self.voids_proof() {
+            ExamineError::VoidsProof(self.into_backend())
+        } else {
+            ExamineError::Inconclusive(self.into_backend())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refusal_that_is_unrelated_to_capacity_voids_the_proof() {
+        for (reply, cause, voids_proof) in [
+            ("OOM command not allowed", Cause::WritesRejected, false),
+            ("ERR max number of clients reached", Cause::TooManyClients, false),
+            ("MOVED 7 node:6379", Cause::Moved, false),
+            ("ERR unknown command 'ACL'", Cause::Unsupported, true),
+            // The user's name must not be mistaken for an error code.
+            ("NOPERM User BLOOM has no permissions", Cause::PermissionDenied, true),
+        ] {
+            let value = redis::parse_redis_value(format!("-{reply}\r\n").as_bytes()).unwrap();
+            let failure = RedisFailure::Command(value.extract_error().unwrap_err().into());
+            assert_eq!(
+                (failure.driver_cause(), failure.voids_proof()),
+                (Some(cause), voids_proof),
+                "{reply}"
+            );
+        }
+    }
+}

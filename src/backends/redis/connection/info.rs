@@ -1,0 +1,69 @@
+//! Parses the reply to `INFO`.
+
+/// Modules that are part of Redis 8 or Valkey 9. `CONFIG REWRITE` leaves them out.
+const BUILT_IN_MODULES: [&str; 2] = ["vectorset", "lua"];
+
+/// The reply to `INFO`: one `name:value` on each line.
+pub(crate) struct Info(pub(crate) String);
+
+impl Info {
+    fn values<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
+        self.0.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
+    }
+
+    /// The value of a field; empty when it is absent.
+    pub(crate) fn field(&self, name: &str) -> &str {
+        self.values(name).next().unwrap_or_default()
+    }
+
+    /// A short ID that changes at each start of the server.
+    pub(crate) fn run_id(&self) -> String {
+        self.field("run_id").chars().take(12).collect()
+    }
+
+    pub(crate) fn has_append_only_file(&self) -> bool {
+        self.field("aof_enabled") == "1"
+    }
+
+    /// The host and port of each connected replica: `slave0:ip=10.0.0.7,port=6379,state=online,…`.
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = (String, u16)> {
+        let replicas =
+            self.0.lines().filter(|line| line.starts_with("slave")).filter_map(|line| line.split_once(':'));
+        replicas.filter_map(|(_, replica)| {
+            Some((property(replica, "ip")?.to_owned(), property(replica, "port")?.parse().ok()?))
+        })
+    }
+
+    /// The name of a module that was loaded from a file.
+    pub(crate) fn loaded_module(&self) -> Option<&str> {
+        self.values("module")
+            .filter_map(|module| property(module, "name"))
+            .find(|name| !BUILT_IN_MODULES.contains(name))
+    }
+
+    /// Whether the command statistics go back to the start of the server.
+    pub(crate) fn has_all_statistics(&self) -> bool {
+        self.0.contains("# Commandstats") && self.successes("config|resetstat") == 0
+    }
+
+    /// The number of successful calls of a command.
+    pub(crate) fn successes(&self, command: &str) -> u64 {
+        self.statistic(command, "calls").saturating_sub(self.failures(command))
+    }
+
+    /// The number of calls of a command that ran and failed.
+    pub(crate) fn failures(&self, command: &str) -> u64 {
+        self.statistic(command, "failed_calls")
+    }
+
+    fn statistic(&self, command: &str, name: &str) -> u64 {
+        property(self.field(&format!("cmdstat_{command}")), name)
+            .and_then(|count| count.parse().ok())
+            .unwrap_or_default()
+    }
+}
+
+/// One value of a list such as `a=1,b=2`.
+fn property<'a>(list: &'a str, name: &str) -> Option<&'a str> {
+    list.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
+}

@@ -1,0 +1,38 @@
+//! The boundary for Redis and Valkey keys.
+//!
+//! The guard is one ACL user per grant. Only the worker that published the password hash can log in as that
+//! user, and the server refuses the users of earlier grants. Start with [`Redis`].
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `backend`, `examine`, `poll` | the backend, its examination and its poller |
+//! | `template` | the definition of the guard |
+//! | `shared_state` | the state that all boundaries share |
+//! | `connection` | connect to the primary |
+//! | `guard` | install and read the guard, and move its fence |
+//! | `audit` | audit privileges and durability |
+//! | `proof` | probe the guard |
+//! | `monitor` | detect changes between examinations |
+//! | `manual_guard`, `worker` | serve `fencedlock guard` and `fencedlock run` |
+
+mod audit;
+mod backend;
+mod connection;
+mod examine;
+mod guard;
+pub(super) mod manual_guard;
+mod monitor;
+mod poll;
+mod proof;
+mod shared_state;
+mod template;
+pub(crate) mod worker;
+
+pub use backend::{Redis, RedisBoundaryRef};
+pub(crate) use guard::names::password_hash;
+pub use shared_state::SharedState;
+pub use template::{OPERATOR, Template};
+
+// Names from earlier releases.
+#[doc(hidden)]
+pub use self::RedisBoundaryRef as Which;

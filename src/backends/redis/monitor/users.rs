@@ -1,0 +1,76 @@
+//! Splits the reply to `ACL LIST` into the parts that polls compare. No takeover changes them.
+
+use std::collections::BTreeSet;
+
+use crate::backends::redis::{
+    audit::patterns::overlap,
+    guard::names::{RedisNames, is_managed, is_owner},
+};
+
+/// The users of one server.
+#[derive(Default)]
+pub(crate) struct Users {
+    pub(crate) names: Vec<String>,
+    /// A digest of the rules of all users except owners and canaries.
+    pub(crate) others: String,
+    /// The distinct command rules of the owners of all locks. The operator gives them all the same.
+    pub(crate) owner_commands: BTreeSet<String>,
+    owners: Vec<OwnerUser>,
+}
+
+/// The rules in which the users of owners differ.
+struct OwnerUser {
+    name: String,
+    /// The rules for logging in, such as `on` and `#hash`.
+    login: Vec<String>,
+    /// The key patterns with write permission.
+    keys: BTreeSet<String>,
+}
+
+impl Users {
+    pub(crate) fn parse(lines: &[String]) -> Self {
+        let mut users = Self::default();
+        let mut others = Vec::new();
+        for line in lines {
+            let mut words = line.split(' ').skip(1);
+            let name = words.next().unwrap_or_default();
+            users.names.push(name.to_owned());
+            if is_owner(name) {
+                users.add_owner(name, &words.collect::<Vec<_>>());
+            } else if !is_managed(name) {
+                others.push(line.as_str());
+            }
+        }
+        Self { others: crate::util::digest::hash(others), ..users }
+    }
+
+    fn add_owner(&mut self, name: &str, rules: &[&str]) {
+        // The server lists the command rules and the selectors last.
+        let commands = rules.iter().position(|rule| rule.starts_with(['+', '-'])).unwrap_or(rules.len());
+        let (access, commands) = rules.split_at(commands);
+        if commands.iter().any(|rule| rule.starts_with('+')) {
+            self.owner_commands.insert(commands.join(" "));
+        }
+        let login = access.iter().filter(|rule| ["on", "nopass"].contains(rule) || rule.starts_with('#'));
+        let keys =
+            access.iter().filter_map(|rule| rule.strip_prefix('~').or_else(|| rule.strip_prefix("%W~")));
+        self.owners.push(OwnerUser {
+            name: name.to_owned(),
+            login: login.map(|&rule| rule.to_owned()).collect(),
+            keys: keys.map(str::to_owned).collect(),
+        });
+    }
+
+    /// Whether an owner's user has another login than the password with this hash, or other keys than these.
+    pub(crate) fn is_altered(&self, user: &str, hash: &str, keys: &[String]) -> bool {
+        self.owners.iter().find(|owner| owner.name == user).is_some_and(|owner| {
+            owner.login != ["on", &format!("#{hash}")] || owner.keys != keys.iter().cloned().collect()
+        })
+    }
+
+    /// Whether the owner of another lock may write one of the keys.
+    pub(crate) fn has_foreign_writer(&self, names: &RedisNames, keys: &[String]) -> bool {
+        let foreign = self.owners.iter().filter(|owner| names.epoch_of(&owner.name).is_none());
+        foreign.flat_map(|owner| &owner.keys).any(|pattern| keys.iter().any(|keys| overlap(pattern, keys)))
+    }
+}

@@ -1,0 +1,3 @@
+//! Probes the guard.
+
+pub(crate) mod canary;

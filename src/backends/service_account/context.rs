@@ -1,0 +1,288 @@
+//! One boundary's parameters, and the reads and writes that activations and examinations share.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    fmt,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use k8s_openapi::{
+    api::core::v1::Pod, apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
+};
+use kube::{Api, Client, CustomResourceExt, ResourceExt, api::ObjectMeta};
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+use super::{
+    crash::AdmittedTerm,
+    eligibility::{self, Obstacle},
+    enrolment::{self, Enrolment},
+    pods,
+    policy::{self, Installation},
+    role::{FenceRole, RoleError},
+    state::{AccountFence, BoundaryVersion, FenceSettings},
+};
+use crate::{
+    api::{
+        FencedLock, FencedLockStatus, GuardMode, InFlight, ServiceAccountBoundary, WriteBoundary,
+        conditions::reason,
+    },
+    backends::kubernetes::{
+        KubernetesState,
+        api_servers::{OperatorIdentity, api_error},
+    },
+    boundary::error::BackendError,
+    epoch::Epoch,
+    util::{digest::hex, random::random_bytes},
+};
+
+/// One second more than the API server's deadline for a write to a single object.
+const DRAIN: Duration = Duration::from_secs(35);
+/// The age at which a timer is discarded. Losing a timer only repeats a wait.
+const TIMER_RETENTION: Duration = Duration::from_hours(24);
+/// The number of terminated pods that are remembered after their deletion.
+const MAX_TERMINATED: usize = 1024;
+
+/// The moment from which a timer counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Milestone {
+    /// Every API server confirmed the fence.
+    Confirmed,
+    /// Every API server that could be reached confirmed it.
+    PartlyConfirmed,
+}
+
+/// In-memory state shared by all ServiceAccount boundaries of one operator. Losing it is safe.
+#[derive(Clone)]
+pub(crate) struct SharedAccountState {
+    pub(crate) drain: Duration,
+    identity: Arc<OnceCell<OperatorIdentity>>,
+    timers: Arc<Mutex<HashMap<(String, Milestone), Instant>>>,
+    terminated: Arc<Mutex<VecDeque<String>>>,
+}
+
+impl Default for SharedAccountState {
+    fn default() -> Self {
+        Self { drain: DRAIN, identity: Arc::default(), timers: Arc::default(), terminated: Arc::default() }
+    }
+}
+
+impl SharedAccountState {
+    pub(super) async fn identity(&self, client: &Client) -> Result<&OperatorIdentity, BackendError> {
+        self.identity.get_or_try_init(|| OperatorIdentity::read(client)).await
+    }
+
+    /// The time since this process reached a milestone for an event, if it has.
+    pub(super) fn elapsed(&self, event_id: &str, milestone: Milestone) -> Option<Duration> {
+        self.timers.lock().get(&(event_id.to_owned(), milestone)).map(Instant::elapsed)
+    }
+
+    /// Records a milestone, and returns the time since it was first reached.
+    pub(super) fn reach(&self, event_id: &str, milestone: Milestone) -> Duration {
+        let mut timers = self.timers.lock();
+        timers.retain(|_, started| started.elapsed() < TIMER_RETENTION);
+        timers.entry((event_id.to_owned(), milestone)).or_insert_with(Instant::now).elapsed()
+    }
+
+    /// Remembers the pod if it has terminated. The kubelet often deletes it before the Lease changes hands.
+    pub(super) fn record_pod(&self, pod: &Pod) {
+        if let Some(uid) = pod.uid().filter(|uid| pods::has_terminated(pod) && !self.has_terminated(uid)) {
+            let mut terminated = self.terminated.lock();
+            terminated.push_front(uid);
+            terminated.truncate(MAX_TERMINATED);
+        }
+    }
+
+    pub(super) fn has_terminated(&self, uid: &str) -> bool {
+        self.terminated.lock().iter().any(|terminated| terminated == uid)
+    }
+}
+
+/// The installed parts of one account's guard.
+pub(super) struct GuardObjects {
+    pub(super) account: Enrolment,
+    pub(super) role: FenceRole,
+    pub(super) installation: Installation,
+}
+
+/// The backend of a boundary of type ServiceAccount.
+#[derive(Clone)]
+pub(crate) struct AccountGuard {
+    pub(super) client: Client,
+    pub(super) boundary: BoundaryVersion,
+    pub(super) spec: ServiceAccountBoundary,
+    pub(super) mode: GuardMode,
+    /// Whether the boundary's status shows a contract.
+    pub(super) has_contract: bool,
+    /// The epoch in the boundary's status. A Role below it was rolled back.
+    recorded_epoch: Option<Epoch>,
+    pub(super) kubernetes: KubernetesState,
+    pub(super) shared: SharedAccountState,
+}
+
+impl fmt::Debug for AccountGuard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AccountGuard").field("boundary", &self.boundary).finish_non_exhaustive()
+    }
+}
+
+impl AccountGuard {
+    /// Returns `None` for a boundary of another type.
+    pub(crate) fn new(
+        client: &Client,
+        boundary: &WriteBoundary,
+        kubernetes: &KubernetesState,
+        shared: &SharedAccountState,
+    ) -> Option<Self> {
+        let status = boundary.status.as_ref();
+        Some(Self {
+            client: client.clone(),
+            boundary: BoundaryVersion {
+                namespace: boundary.namespace()?,
+                name: boundary.name_any(),
+                lock: boundary.spec.lock_ref.name.clone(),
+                uid: boundary.uid(),
+                generation: boundary.metadata.generation,
+            },
+            spec: boundary.spec.service_account.clone()?,
+            mode: boundary.spec.mode.unwrap_or(GuardMode::Observe),
+            has_contract: status.is_some_and(|status| status.contract.is_some()),
+            recorded_epoch: status.and_then(|status| status.fence.as_ref()).map(|fence| fence.epoch),
+            kubernetes: kubernetes.clone(),
+            shared: shared.clone(),
+        })
+    }
+
+    pub(super) fn drain_time(&self) -> Duration {
+        match self.spec.in_flight {
+            InFlight::Drain | InFlight::FullDrain => self.shared.drain,
+            InFlight::Ignore => Duration::ZERO,
+        }
+    }
+
+    pub(super) async fn enrolment(&self) -> Result<Option<Enrolment>, BackendError> {
+        let operator = self.shared.identity(&self.client).await?;
+        enrolment::find(&self.client, &operator.user, &self.boundary.qualified_lock(), &self.spec.name).await
+    }
+
+    /// Reads the guard. `None` if the account is not enrolled for the lock.
+    pub(super) async fn read(&self) -> Result<Option<GuardObjects>, BackendError> {
+        let Some(account) = self.enrolment().await? else { return Ok(None) };
+        let role = FenceRole::read(&self.client, &account).await?;
+        let installation = policy::inspect(&self.client, &account, self.mode).await?;
+        Ok(Some(GuardObjects { account, role, installation }))
+    }
+
+    async fn lock(&self) -> Result<Option<FencedLock>, BackendError> {
+        let api = Api::<FencedLock>::namespaced(self.client.clone(), &self.boundary.namespace);
+        api.get_opt(&self.boundary.lock).await.map_err(|error| api_error("reading the lock", &error))
+    }
+
+    /// Reads the lock's status without a cache. It is empty if the lock does not exist.
+    pub(super) async fn lock_status(&self) -> Result<FencedLockStatus, BackendError> {
+        Ok(self.lock().await?.and_then(|lock| lock.status).unwrap_or_default())
+    }
+
+    /// Stores a fence together with the term that it admits, if a crash of that owner can end a drain.
+    pub(super) async fn store(&self, role: &mut FenceRole, fence: &AccountFence) -> Result<(), RoleError> {
+        let names_process = fence.latest().holder.is_some_and(|holder| holder.process().is_some());
+        let is_stored = role.term().is_some_and(|term| term.is_last_activation_of(fence));
+        if names_process && !is_stored && fence.admitted_pod().is_some() {
+            // Without the term, the next drain only takes its full time.
+            let lock = self.lock().await.ok().flatten();
+            role.stage_term(lock.and_then(|lock| AdmittedTerm::of(lock, fence)));
+        }
+        role.store(fence).await
+    }
+
+    pub(super) fn not_enrolled(&self, pod_namespace: &str) -> Obstacle {
+        let message = format!(
+            "the ServiceAccount is not enrolled for this lock: add {{serviceAccount: {pod_namespace}/{}, \
+             lock: {}}} to the chart's guard.writers",
+            self.spec.name,
+            self.boundary.qualified_lock()
+        );
+        (reason::NOT_ENROLLED, message)
+    }
+
+    pub(super) async fn shared_account(
+        &self,
+        account: &Enrolment,
+        pods: &[Pod],
+    ) -> Result<Option<Obstacle>, BackendError> {
+        eligibility::shared_account(&self.client, account, &self.boundary.namespace, pods).await
+    }
+
+    /// Returns a message if another boundary controls the fence.
+    pub(super) fn conflict(&self, fence: &AccountFence) -> Option<String> {
+        let BoundaryVersion { namespace, name, .. } = &fence.boundary;
+        let is_other = *namespace != self.boundary.namespace || *name != self.boundary.name;
+        (is_other && fence.settings.mode.is_some()).then(|| {
+            format!(
+                "WriteBoundary {namespace}/{name} already guards this ServiceAccount: delete one of the two"
+            )
+        })
+    }
+
+    /// Applies this boundary's settings to a fence and stores it, which also repairs an altered Role.
+    pub(super) async fn apply(
+        &self,
+        guard: &mut GuardObjects,
+        fence: &mut AccountFence,
+    ) -> Result<(), RoleError> {
+        if fence.boundary != self.boundary || fence.settings.mode.is_none() {
+            // A stalled replica must not undo a deletion or a switch to Observe. The Role was read first, so
+            // any later change of it fails the write.
+            let live = live_metadata(&self.client, &self.boundary).await?;
+            if live.is_none_or(|live| live.generation != self.boundary.generation) {
+                return Err(
+                    BackendError::Refused("the WriteBoundary was changed or deleted".to_owned()).into()
+                );
+            }
+        }
+        let event_id = event_id()?;
+        let settings = FenceSettings::new(self.mode, &self.spec, guard.installation.clone().ok());
+        fence.configure(&self.boundary, settings, &event_id);
+        if !guard.role.is_intact() || guard.role.fence().map(|stored| stored.epoch) < self.recorded_epoch {
+            fence.unsettle(&event_id);
+        }
+        self.store(&mut guard.role, fence).await
+    }
+}
+
+/// Reads a WriteBoundary without a cache. `None` if it, or its CRD, was deleted.
+pub(super) async fn live_metadata(
+    client: &Client,
+    boundary: &BoundaryVersion,
+) -> Result<Option<ObjectMeta>, BackendError> {
+    let api = Api::<WriteBoundary>::namespaced(client.clone(), &boundary.namespace);
+    match api.get_metadata(&boundary.name).await {
+        Ok(live) => Ok(Some(live.metadata).filter(|live| live.uid == boundary.uid)),
+        Err(kube::Error::Api(status)) if status.code == 404 => {
+            // A 404 that names no object only shows that this server does not serve the kind.
+            if status.details.as_ref().is_none_or(|details| details.name != boundary.name) {
+                ensure_crd_is_deleted(client).await?;
+            }
+            Ok(None)
+        }
+        Err(error) => Err(api_error("reading the WriteBoundary", &error)),
+    }
+}
+
+async fn ensure_crd_is_deleted(client: &Client) -> Result<(), BackendError> {
+    let name = WriteBoundary::crd_name();
+    let crd = Api::<CustomResourceDefinition>::all(client.clone()).get_metadata_opt(name).await;
+    match crd.map_err(|error| api_error(format_args!("reading CustomResourceDefinition {name}"), &error))? {
+        None => Ok(()),
+        Some(_) => Err(BackendError::Unreachable(format!(
+            "CustomResourceDefinition {name} exists, but the API server does not serve this version of it: \
+             apply the output of `fencedlock crds`"
+        ))),
+    }
+}
+
+/// A unique ID for a timer. A counter would repeat after the Role is deleted or restored.
+pub(super) fn event_id() -> Result<String, BackendError> {
+    random_bytes::<8>().map(|bytes| hex(&bytes)).map_err(|error| BackendError::Unreachable(error.to_owned()))
+}

@@ -1,0 +1,67 @@
+//! The conditions under which mode Enforce would stop a working controller, or would not fence it.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::{coordination::v1::Lease, core::v1::Pod};
+use kube::{Api, Client, ResourceExt, api::ListParams};
+
+use super::{enrolment::Enrolment, pods};
+use crate::{
+    api::{LenientLease, conditions::reason},
+    apiserver,
+    backends::kubernetes::api_servers::api_error,
+    boundary::error::BackendError,
+    epoch::{Holder, pod::PodView},
+    util::text::shorten,
+};
+
+/// A condition's reason and message.
+pub(super) type Obstacle = (&'static str, String);
+
+/// Checks that the API server can attribute requests of the account to the owner's pod.
+pub(super) fn unidentified_owner(account: &Enrolment, pods: &[Pod], uid: Option<&str>) -> Option<Obstacle> {
+    let Some(pod) = uid.and_then(|uid| pods::find(pods, uid)) else {
+        let message = format!(
+            "mode Enforce needs an owner that is a pod of ServiceAccount {}/{}: check the Lease's holder, \
+             spec.serviceAccount.name and the lock's spec.coordinator.lease.podNamespace",
+            account.namespace, account.name
+        );
+        return Some((reason::HOLDER_POD_UNKNOWN, message));
+    };
+    let message = format!(
+        "pod {:?} mounts no token that is bound to it, so the guard cannot recognise its writes: enable \
+         automountServiceAccountToken",
+        pod.name_any()
+    );
+    (!PodView::from(pod.clone()).has_bound_token).then_some((reason::TOKEN_NOT_BOUND, message))
+}
+
+/// Checks that the account's pods hold at most one Lease. Several Leases can have different owners.
+pub(super) async fn shared_account(
+    client: &Client,
+    account: &Enrolment,
+    lock_namespace: &str,
+    pods: &[Pod],
+) -> Result<Option<Obstacle>, BackendError> {
+    let names: Vec<_> = pods.iter().map(ResourceExt::name_any).collect();
+    let mut held = Vec::new();
+    // Pod names are unique only within a namespace, so Leases elsewhere cannot be attributed.
+    for namespace in BTreeSet::from([lock_namespace, account.namespace.as_str(), "kube-system"]) {
+        let api = Api::<LenientLease>::namespaced(client.clone(), namespace);
+        let leases = apiserver::list_all(&api, ListParams::default()).await;
+        for lease in leases.map_err(|error| api_error("listing Leases", &error))?.into_iter().map(Lease::from)
+        {
+            let holder =
+                lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default();
+            if Holder::new(holder).is_ok_and(|holder| holder.resolve_pod(&names, |name| name).is_some()) {
+                held.push(format!("{namespace}/{}", lease.name_any()));
+            }
+        }
+    }
+    let message = format!(
+        "the ServiceAccount's pods hold several Leases ({}), and the guard admits only one owner: give each \
+         election its own ServiceAccount, or set spec.mode to Observe",
+        shorten(&held.join(", "), 200)
+    );
+    Ok((held.len() > 1).then_some((reason::ACCOUNT_SHARED, message)))
+}

@@ -1,0 +1,222 @@
+//! Examines a ServiceAccount boundary: its enrolment, policy, Role, probes and bypasses. Also applies the
+//! changes to a fence that need no owner, such as a switch to Observe.
+
+use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
+
+use super::{
+    bypass,
+    context::{AccountGuard, GuardObjects, Milestone},
+    eligibility::{Obstacle, unidentified_owner},
+    pods, policy,
+    probe::Unconfirmed,
+    role::RoleError,
+    state::AccountFence,
+};
+use crate::{
+    api::{Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason},
+    backends::kubernetes::examine_error,
+    boundary::{
+        backend::ExamineRequest,
+        proof::{
+            ClaimForm, Examination, GuardScope, NamedLimit, Outcome, Probe, ProbeFailure, Profile,
+            limit_detail,
+        },
+        report::{KeepPartial, Report},
+    },
+};
+
+const NOT_COUNTED: &str = "NotCounted: the API server sends a warning to each pod that would be refused, and \
+                           records the write in its audit log";
+
+/// The assumptions of the drain, which no probe can test.
+fn drain_assumptions(in_flight: InFlight) -> Option<String> {
+    let deadline = "the drain assumes that etcd commits no write after the API server's 34 s deadline";
+    match in_flight {
+        InFlight::Drain => Some(format!(
+            "{deadline}, that no proxy keeps a terminated pod's request alive, and that a restarted \
+                 process does not write before it leads"
+        )),
+        InFlight::FullDrain => Some(deadline.to_owned()),
+        InFlight::Ignore => None,
+    }
+}
+
+/// Ends an examination with a finding that rules out a proof.
+fn unproven(mut report: Report, (reason, message): Obstacle) -> Report {
+    report.examination.unfinished = Some(message);
+    Report { voids_proof: true, unproven_reason: Some(reason), ..report }
+}
+
+impl AccountGuard {
+    /// A report with everything that follows from the spec.
+    fn initial_report(&self) -> Report {
+        let profile = Profile {
+            contract: match self.spec.reacquire {
+                Reacquire::NewProcess => Contract::AfterActivation,
+                Reacquire::Allow => Contract::AfterAcceptance,
+            },
+            writes: WritesPerEpoch::Many,
+            claim: ClaimForm::Identity,
+            names_holder: true,
+            stays_on_connection: false,
+            judges: GuardScope::Everything,
+        };
+        let limits = self.spec.declared_limits().into_iter();
+        let assumptions = drain_assumptions(self.spec.in_flight).filter(|_| self.mode == GuardMode::Enforce);
+        Report::from(Examination {
+            limits: limits.map(|name| NamedLimit { name, detail: limit_detail(name).to_owned() }).collect(),
+            last_refused: Some(NOT_COUNTED.to_owned()),
+            notes: Vec::from_iter(assumptions),
+            ..Examination::begun(profile, String::new(), policy::guard_hash())
+        })
+    }
+
+    pub(super) async fn run_examination(&self, request: &ExamineRequest) -> Result<Report, RoleError> {
+        let mut report = self.initial_report();
+        let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.boundary.namespace);
+        let Some(mut guard) = self.read().await? else {
+            return Ok(unproven(report, self.not_enrolled(pod_namespace)));
+        };
+        let examination = &mut report.examination;
+        examination.server = format!("policy {}", guard.installation.as_deref().unwrap_or("missing"));
+        examination.shared = guard.role.fence().and_then(|fence| self.conflict(&fence));
+        if examination.shared.is_some() {
+            return Ok(report);
+        }
+        let grant = self.lock_status().await?.grant;
+        let pods = pods::list(&self.client, &guard.account).await?;
+        report.images = pods::images(&pods);
+        let fence = self.maintain(&mut guard, &pods, request).await?;
+        examination.fence = fence.as_ref().map(AccountFence::activated);
+        examination.guard_altered = guard.installation.clone().err().or_else(|| role_defect(&guard, request));
+        if examination.guard_altered.is_some() {
+            return Ok(report);
+        }
+        if guard.account.namespace != pod_namespace {
+            return Ok(unproven(report, self.not_enrolled(pod_namespace)));
+        }
+        if let Some(obstacle) = self.shared_account(&guard.account, &pods).await? {
+            return Ok(unproven(report, obstacle));
+        }
+        // A leader under another account writes unfenced, even while its grant is pending. The pod in the
+        // fence was checked at its activation, and may have been deleted since.
+        if let Some(pod) = grant.map(|grant| grant.term.pod_uid)
+            && (pod.is_none() || fence.as_ref().is_none_or(|fence| fence.pod != pod))
+            && let Some(obstacle) = unidentified_owner(&guard.account, &pods, pod.as_deref())
+        {
+            return Ok(unproven(report, obstacle));
+        }
+        match (self.mode, fence) {
+            (GuardMode::Observe, _) => Ok(report),
+            (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
+            (GuardMode::Enforce, None) => {
+                let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: see the \
+                               lock's condition EpochActive";
+                Ok(unproven(report, (reason::NOT_ACTIVATED, message.to_owned())))
+            }
+        }
+    }
+
+    /// Brings the stored fence up to date with the spec and the pods. Returns it if it is now in effect.
+    async fn maintain(
+        &self,
+        guard: &mut GuardObjects,
+        pods: &[Pod],
+        request: &ExamineRequest,
+    ) -> Result<Option<AccountFence>, RoleError> {
+        let Some(mut fence) = guard.role.fence() else { return Ok(None) };
+        // Only an activation begins to enforce, and an altered Role is reported before it is repaired.
+        let may_write = fence.enforces() && (guard.role.is_intact() || request.repair);
+        if self.mode == GuardMode::Enforce && !may_write {
+            return Ok(None);
+        }
+        if self.spec.refuse == Refuse::FormerOwners {
+            let recent = self.lock_status().await?.recent_owners;
+            let now = Timestamp::now();
+            fence
+                .former
+                .retain(|former| !pods::is_obsolete(former, &recent, pods, &self.spec.containers, now));
+        }
+        self.apply(guard, &mut fence).await?;
+        let owner = request.owner.as_ref();
+        let has_other_pod = fence.drain.is_none()
+            && owner.is_some_and(|owner| owner.epoch == fence.epoch && owner.pod_uid != fence.pod);
+        Ok((!has_other_pod).then_some(fence))
+    }
+
+    fn settling(&self) -> Obstacle {
+        let message = format!(
+            "the guard enforces, and the proof waits {} s for requests that were admitted earlier",
+            self.drain_time().as_secs()
+        );
+        (reason::DRAINING, message)
+    }
+
+    /// Audits first, so that a report that keeps the last proof has all bypasses and limits.
+    async fn audit_and_prove(
+        &self,
+        guard: GuardObjects,
+        fence: AccountFence,
+        mut report: Report,
+    ) -> Result<Report, RoleError> {
+        bypass::audit(self, &guard.account, &mut report.examination).await?;
+        match self.prove(guard, fence, report.clone()).await {
+            Err(RoleError::Failed(error)) => report
+                .interrupted(examine_error(error), KeepPartial::Always)
+                .map_err(|error| error.into_inner().into()),
+            result => result,
+        }
+    }
+
+    async fn prove(
+        &self,
+        mut guard: GuardObjects,
+        mut fence: AccountFence,
+        mut report: Report,
+    ) -> Result<Report, RoleError> {
+        let settling = fence.unsettled.as_ref().and_then(|id| self.shared.elapsed(id, Milestone::Confirmed));
+        if settling.is_some_and(|elapsed| elapsed < self.drain_time()) {
+            return Ok(unproven(report, self.settling()));
+        }
+        let servers = self.kubernetes.servers.connect(&self.client).await?;
+        report.examination.notes.extend(servers.note.map(str::to_owned));
+        let results = self.run_probes(&servers, &guard.account, &fence).await?;
+        guard.role.ensure_current().await?;
+        match results {
+            Ok(results) => report.examination.answers = Some(results),
+            Err(failure @ Unconfirmed::NotEnforcing(_)) => {
+                let outcome = Outcome::Failed(ProbeFailure::Accepted, failure.to_string());
+                report.examination.answers.get_or_insert_default().add(Probe::MissingClaimRefused, outcome);
+                return Ok(report);
+            }
+            Err(failure) => {
+                // An unreachable server is no evidence against the last proof, unless a takeover skipped it.
+                report.voids_proof = fence.unsettled.is_some() || matches!(failure, Unconfirmed::Lagging(_));
+                report.examination.unfinished = Some(failure.to_string());
+                return Ok(report);
+            }
+        }
+        if let Some(event_id) = fence.unsettled.take() {
+            if self.shared.reach(&event_id, Milestone::Confirmed) < self.drain_time() {
+                return Ok(unproven(report, self.settling()));
+            }
+            guard.role.store(&fence).await?;
+        }
+        Ok(report)
+    }
+}
+
+/// Describes a Role that was edited, or deleted after an activation.
+fn role_defect(guard: &GuardObjects, request: &ExamineRequest) -> Option<String> {
+    let defect = match guard.role.version() {
+        None if request.is_known => "is missing",
+        Some(_) if !guard.role.is_intact() => "was changed",
+        _ => return None,
+    };
+    Some(format!(
+        "Role {}/{}, which holds the fence, {defect}. The operator restores it for the lock's owner; find \
+         the cause in the audit log",
+        guard.account.operator_namespace,
+        guard.account.role_name()
+    ))
+}

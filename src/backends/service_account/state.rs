@@ -1,0 +1,218 @@
+//! The state of an account's fence and its transitions. Pure: `role` stores it.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    api::{GuardMode, InFlight, Refuse, ServiceAccountBoundary, WriteException},
+    boundary::fence::{Activation, Fence, Owner, step},
+    epoch::{Epoch, Holder},
+    util::digest::sha256,
+};
+
+/// A pod UID that every fence lists as a former owner, so that probes have one before the first takeover.
+pub(super) const SYNTHETIC_FORMER_OWNER: &str = "former-owner";
+/// The number of former owners that a fence records.
+const MAX_FORMER_OWNERS: usize = 64;
+
+/// One generation of the WriteBoundary that controls a fence.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct BoundaryVersion {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) lock: String,
+    pub(super) uid: Option<String>,
+    pub(super) generation: Option<i64>,
+}
+
+impl BoundaryVersion {
+    /// The lock as `guard.writers` names it.
+    pub(super) fn qualified_lock(&self) -> String {
+        format!("{}/{}", self.namespace, self.lock)
+    }
+}
+
+/// Everything except the owner that determines which writes take effect.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct FenceSettings {
+    /// `None` after the boundary was deleted.
+    pub(super) mode: Option<GuardMode>,
+    refuse: Refuse,
+    in_flight: InFlight,
+    exceptions: BTreeSet<String>,
+    /// Identifies the installed policy and bindings. `None` while one is missing or altered.
+    pub(super) installation: Option<String>,
+}
+
+impl FenceSettings {
+    pub(super) fn new(mode: GuardMode, spec: &ServiceAccountBoundary, installation: Option<String>) -> Self {
+        let exceptions = spec.exceptions.iter().flat_map(exception_targets).collect();
+        Self { mode: Some(mode), refuse: spec.refuse, in_flight: spec.in_flight, exceptions, installation }
+    }
+}
+
+/// The targets of an exception in the policy's notation. An empty name matches all objects.
+fn exception_targets(exception: &WriteException) -> Vec<String> {
+    let namespace = exception.namespace.as_deref().unwrap_or_default();
+    let prefix = format!("{}/{}:{namespace}:", exception.group, exception.resource);
+    match exception.names.as_slice() {
+        [] => vec![prefix],
+        names => names.iter().map(|name| format!("{prefix}{name}")).collect(),
+    }
+}
+
+/// Former owners whose admitted requests may still be stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Drain {
+    /// Changes when a pod is added, which restarts the timer of every operator replica.
+    pub(super) id: String,
+    pub(super) pods: BTreeSet<String>,
+    /// The epoch and holder of the last completed activation.
+    previous: (Epoch, Option<Holder>),
+}
+
+/// A pod that has lost the lock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FormerOwner {
+    pub(super) pod: String,
+    pub(super) since: Timestamp,
+}
+
+/// The fence of one account. Pods are identified by UID.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct AccountFence {
+    pub(super) boundary: BoundaryVersion,
+    pub(super) settings: FenceSettings,
+    pub(super) epoch: Epoch,
+    holder: Option<Holder>,
+    pub(super) pod: Option<String>,
+    /// The fence is closed while this is set.
+    pub(super) drain: Option<Drain>,
+    /// The ID of the last event after which requests of unknown pods may be in flight, such as the switch to
+    /// Enforce. It delays the proof, but not the owner.
+    pub(super) unsettled: Option<String>,
+    /// Newest first.
+    pub(super) former: Vec<FormerOwner>,
+}
+
+impl AccountFence {
+    /// Creates a fence that refuses nothing until it is configured.
+    pub(super) fn new(owner: &Owner) -> Self {
+        Self {
+            boundary: BoundaryVersion::default(),
+            settings: FenceSettings::default(),
+            epoch: owner.epoch,
+            holder: owner.holder.clone(),
+            pod: owner.pod_uid.clone(),
+            drain: None,
+            unsettled: None,
+            former: Vec::new(),
+        }
+    }
+
+    pub(super) fn enforces(&self) -> bool {
+        self.settings.mode == Some(GuardMode::Enforce)
+    }
+
+    /// The highest epoch that was written, even if its owner is not admitted yet.
+    pub(super) fn latest(&self) -> Fence {
+        Fence { epoch: self.epoch, holder: self.holder.clone() }
+    }
+
+    /// The last completed activation. A status must show no later one, or its grant would skip the drain.
+    pub(super) fn activated(&self) -> Fence {
+        match &self.drain {
+            Some(Drain { previous: (epoch, holder), .. }) => Fence { epoch: *epoch, holder: holder.clone() },
+            None => self.latest(),
+        }
+    }
+
+    /// The owner's pod, unless the fence is closed.
+    pub(super) fn admitted_pod(&self) -> Option<&str> {
+        self.pod.as_deref().filter(|_| self.drain.is_none())
+    }
+
+    /// Moves the fence to an owner, and closes it if another pod could write before. `event_id` must be
+    /// unique.
+    ///
+    /// # Errors
+    /// Returns the current fence if it supersedes the owner.
+    pub(super) fn advance(&mut self, owner: &Owner, event_id: &str, now: Timestamp) -> Result<(), Fence> {
+        // A grant that was dropped while draining was never activated, so its epoch can still become vacant.
+        let is_dropped = self.drain.is_some() && owner.epoch == self.epoch && owner.holder.is_none();
+        let (result, _) = step(Some(&self.latest()), owner.epoch, owner.holder.as_ref());
+        if let (Activation::Superseded(fence), false) = (result, is_dropped) {
+            return Err(fence);
+        }
+        // If a request can outlive its process, a restart within one pod needs a drain too.
+        let drains_same_pod = self.settings.in_flight == InFlight::FullDrain && owner.epoch != self.epoch;
+        if let Some(pod) = self.pod.clone().filter(|_| self.pod != owner.pod_uid || drains_same_pod) {
+            let could_write = self.drain.is_none() || self.settings.refuse == Refuse::FormerOwners;
+            if self.enforces() && could_write {
+                let Fence { epoch, holder } = self.activated();
+                let mut pods = self.drain.take().map(|drain| drain.pods).unwrap_or_default();
+                pods.insert(pod.clone());
+                self.drain = Some(Drain { id: event_id.to_owned(), pods, previous: (epoch, holder) });
+            }
+            self.former.insert(0, FormerOwner { pod, since: now });
+            self.former.truncate(MAX_FORMER_OWNERS);
+        }
+        self.former.retain(|former| Some(&former.pod) != owner.pod_uid.as_ref());
+        self.epoch = owner.epoch;
+        self.holder.clone_from(&owner.holder);
+        self.pod.clone_from(&owner.pod_uid);
+        Ok(())
+    }
+
+    /// Applies a boundary's settings. The previous ones may have admitted requests that these refuse.
+    pub(super) fn configure(&mut self, boundary: &BoundaryVersion, settings: FenceSettings, event_id: &str) {
+        self.boundary.clone_from(boundary);
+        if self.settings != settings {
+            self.settings = settings;
+            self.unsettle(event_id);
+        }
+        if !self.enforces() {
+            self.drain = None;
+        }
+    }
+
+    /// Records that requests of unknown pods may be in flight.
+    pub(super) fn unsettle(&mut self, event_id: &str) {
+        self.unsettled = self.enforces().then(|| event_id.to_owned());
+    }
+
+    /// Opens the guard for all pods. The epoch stays, so that it is never issued again.
+    pub(super) fn release(&mut self) {
+        self.settings = FenceSettings::default();
+        self.drain = None;
+        self.unsettled = None;
+    }
+
+    pub(super) fn to_json(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    /// A hash of the whole state, by which an API server confirms that it has loaded it.
+    pub(super) fn revision(&self) -> String {
+        sha256(&self.to_json())[..32].to_owned()
+    }
+
+    /// The entries that the policy looks up. Never empty, because RBAC reads an empty list as all names.
+    pub(super) fn resource_names(&self) -> Vec<String> {
+        let mut names = vec![format!("revision:{}", self.revision()), format!("epoch:{}", self.epoch)];
+        names.extend(self.settings.mode.map(|mode| format!("mode:{mode:?}")));
+        names.extend(self.admitted_pod().map(|pod| format!("owner:{pod}")));
+        names.push(format!("refuse:{:?}", self.settings.refuse));
+        names.push(format!("former:{SYNTHETIC_FORMER_OWNER}"));
+        names.extend(self.former.iter().map(|former| format!("former:{}", former.pod)));
+        names.extend(self.settings.exceptions.iter().map(|target| format!("except:{target}")));
+        names
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,13 @@
+//! What the audit, the operator and a drill report about an object. Pure.
+//!
+//! Start with [`Finding`]. `catalogue` lists the rules, which `pages/` explains, and `suppress` reads the
+//! annotations that hide a finding. `leases` decides which Leases are locks, and `drill` is a drill's report.
+
+pub mod catalogue;
+pub mod drill;
+pub(crate) mod finding;
+pub mod leases;
+pub mod object;
+pub mod suppress;
+
+pub use finding::{Finding, Rule, Severity};

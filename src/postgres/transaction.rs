@@ -1,0 +1,218 @@
+//! The fenced transactions, and the fences that a worker takes itself.
+
+use std::{env, error::Error};
+
+use tokio_postgres::{
+    Client, IsolationLevel, Row, Transaction,
+    types::{ToSql, Type},
+};
+
+/// The error of an application's lock.
+pub type LockError = Box<dyn Error + Send + Sync>;
+
+/// A lock without a fencing token, such as Redis `SET NX`. Its FencedLock has `epochs: Database`.
+pub trait Lock {
+    /// Acquires the lock. Returns `false` if another worker holds it.
+    fn acquire(&mut self) -> impl Future<Output = Result<bool, LockError>> + Send;
+
+    /// Asks the lock service whether this acquisition still holds the lock. Implement it if `acquire` blocks:
+    /// otherwise the lock is released and acquired again after every wait for another owner.
+    fn is_held(&mut self) -> impl Future<Output = Result<bool, LockError>> + Send {
+        async { Ok(false) }
+    }
+
+    /// Releases the lock, unless it has expired.
+    fn release(&mut self) -> impl Future<Output = ()> + Send;
+}
+
+/// A lock whose service issues increasing fencing tokens, such as etcd.
+pub trait OrderedLock {
+    /// Acquires the lock and returns its token, or `None` if another worker holds it.
+    fn acquire(&mut self) -> impl Future<Output = Result<Option<i64>, LockError>> + Send;
+
+    /// Releases the lock, unless it has expired.
+    fn release(&mut self) -> impl Future<Output = ()> + Send;
+}
+
+/// The failure of a fenced operation.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum FenceError {
+    /// Another worker has taken over (`FL002`). Do not retry the work under a new claim: acquire the lock again,
+    /// and start over by reading the data.
+    #[error("{0}")]
+    LostOwnership(String),
+    /// Another worker holds the lock.
+    #[error("the lock is held by another worker")]
+    NotAcquired,
+    /// The lock service failed.
+    #[error("the lock service: {0}")]
+    Lock(#[source] LockError),
+    /// Any other database error.
+    #[error(transparent)]
+    Database(tokio_postgres::Error),
+}
+
+impl From<tokio_postgres::Error> for FenceError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        match error.as_db_error() {
+            Some(refusal) if refusal.code().code() == "FL002" => {
+                Self::LostOwnership(refusal.message().to_owned())
+            }
+            _ => Self::Database(error),
+        }
+    }
+}
+
+/// The claim of one acquisition. It is never renewed.
+#[derive(Clone, Debug)]
+pub struct Fence {
+    claim: String,
+}
+
+impl Fence {
+    /// Uses a claim, such as [that of a Lease's grant](crate::epoch::claim::claim).
+    pub fn from_claim(claim: impl Into<String>) -> Self {
+        Self { claim: claim.into() }
+    }
+
+    /// Uses the claim that `fencedlock run` passed to this process, if any.
+    pub fn from_env() -> Option<Self> {
+        env::var("FENCEDLOCK_CLAIM").ok().filter(|claim| !claim.is_empty()).map(Self::from_claim)
+    }
+
+    /// Acquires `lock`, and takes the fence of `key` under the FencedLock `name` (`namespace/name`). The key of a
+    /// lock without keys is `""`. Read the data only afterwards, and release the lock when the work is done.
+    ///
+    /// # Errors
+    /// If the lock is held by another worker, or its service or the database fails. The lock is then not held.
+    pub async fn hold(
+        db: &mut Client,
+        name: &str,
+        key: &str,
+        lock: &mut impl Lock,
+    ) -> Result<Self, FenceError> {
+        loop {
+            // Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace
+            // its successor.
+            let mut ticket = read_ticket(db, name).await?;
+            if !lock.acquire().await.map_err(FenceError::Lock)? {
+                return Err(FenceError::NotAcquired);
+            }
+            let take_while_held = async {
+                loop {
+                    let parameters: [Parameter<'_>; 3] =
+                        [(&name, Type::TEXT), (&ticket, Type::INT8), (&key, Type::TEXT)];
+                    if let Some(fence) =
+                        take(db, "select fencedlock.take_key($1, $2, $3)", &parameters).await?
+                    {
+                        return Ok(Some(fence));
+                    }
+                    ticket = read_ticket(db, name).await?;
+                    if !lock.is_held().await.map_err(FenceError::Lock)? {
+                        return Ok::<_, FenceError>(None);
+                    }
+                }
+            };
+            let taken = take_while_held.await;
+            if let Ok(Some(fence)) = taken {
+                return Ok(fence);
+            }
+            lock.release().await;
+            taken?;
+        }
+    }
+
+    /// Acquires `lock`, and presents its token to the fence of the FencedLock `name`. `holder` names this process
+    /// in the status.
+    ///
+    /// # Errors
+    /// As for [`hold`](Self::hold), and if a higher token has already taken the fence.
+    pub async fn hold_ordered(
+        db: &mut Client,
+        name: &str,
+        holder: &str,
+        lock: &mut impl OrderedLock,
+    ) -> Result<Self, FenceError> {
+        loop {
+            let floor = call(db, "select fencedlock.floor($1)", &[(&name, Type::TEXT)]).await?;
+            let floor: i64 = floor.try_get(0)?;
+            let token = lock.acquire().await.map_err(FenceError::Lock)?.ok_or(FenceError::NotAcquired)?;
+            let parameters: [Parameter<'_>; 4] =
+                [(&name, Type::TEXT), (&floor, Type::INT8), (&token, Type::INT8), (&holder, Type::TEXT)];
+            let outcome = take(db, "select fencedlock.take($1, $2, $3, $4)", &parameters).await;
+            if let Ok(Some(fence)) = outcome {
+                return Ok(fence);
+            }
+            lock.release().await;
+            outcome?;
+        }
+    }
+
+    /// The claim: `namespace/name=epoch@holder`.
+    pub fn claim(&self) -> &str {
+        &self.claim
+    }
+
+    /// Begins a transaction whose writes carry the claim.
+    ///
+    /// # Errors
+    /// If the database fails. A former owner is refused only when it writes.
+    pub async fn transaction<'a>(&self, db: &'a mut Client) -> Result<Transaction<'a>, FenceError> {
+        let transaction = db.transaction().await?;
+        self.apply_to(&transaction).await?;
+        Ok(transaction)
+    }
+
+    /// Makes the later writes of a transaction carry the claim, for one with its own isolation level.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn apply_to(&self, transaction: &Transaction<'_>) -> Result<(), FenceError> {
+        let set_claim = "select set_config('fencedlock.claim', $1, true)";
+        transaction.query_typed(set_claim, &[(&self.claim, Type::TEXT)]).await?;
+        Ok(())
+    }
+
+    /// Restarts the `keyRetention` of a fence from [`hold`](Self::hold). It does not extend the application's lock.
+    ///
+    /// # Errors
+    /// If the claim is no longer current, or the database fails.
+    pub async fn extend(&self, db: &mut Client) -> Result<(), FenceError> {
+        let name = self.claim.split('=').next().unwrap_or_default();
+        let parameters: [Parameter<'_>; 2] = [(&name, Type::TEXT), (&self.claim, Type::TEXT)];
+        call(db, "select fencedlock.extend_key($1, $2)", &parameters).await?;
+        Ok(())
+    }
+}
+
+type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+
+async fn read_ticket(db: &mut Client, name: &str) -> Result<i64, tokio_postgres::Error> {
+    call(db, "select fencedlock.ticket($1)", &[(&name, Type::TEXT)]).await?.try_get(0)
+}
+
+/// Returns `None` if the fence has moved since the ticket or floor was read.
+async fn take(
+    db: &mut Client,
+    statement: &str,
+    parameters: &[Parameter<'_>],
+) -> Result<Option<Fence>, FenceError> {
+    match call(db, statement, parameters).await {
+        Ok(row) => Ok(Some(Fence { claim: row.try_get(0)? })),
+        Err(error) if error.code().is_some_and(|code| code.code() == "FL004") => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Calls a function of the guard in a transaction of its own, at the isolation level that a take requires.
+async fn call(
+    db: &mut Client,
+    statement: &str,
+    parameters: &[Parameter<'_>],
+) -> Result<Row, tokio_postgres::Error> {
+    let transaction = db.build_transaction().isolation_level(IsolationLevel::ReadCommitted).start().await?;
+    let row = transaction.query_typed_one(statement, parameters).await?;
+    transaction.commit().await?;
+    Ok(row)
+}

@@ -1,0 +1,110 @@
+//! The requirements of known controllers for a boundary of type ServiceAccount.
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::name_templates::NameTemplates;
+use crate::api::{LimitName, WriteException};
+
+/// A controller and its requirements for a boundary of type ServiceAccount.
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct KnownController {
+    /// The display name.
+    pub(crate) name: String,
+    /// The trailing path segments of its images.
+    pub(super) images: Vec<String>,
+    /// The default names of its Leases, which identify it even if the image was renamed.
+    pub(super) lease: Option<NameTemplates>,
+    /// Its effects outside the API server, as a clause that follows its name.
+    pub(super) effects: Option<String>,
+    /// The objects that its replicas write without being the leader.
+    #[serde(default)]
+    pub(crate) exceptions: Vec<RequiredException>,
+    /// Whether it rejoins the election without restarting, and therefore needs `reacquire: Allow`.
+    #[serde(default)]
+    pub(crate) rejoins: bool,
+    /// Whether it may schedule, provision or repair the operator, which calls for `refuse: FormerOwners`.
+    #[serde(default)]
+    pub(crate) hosts_operator: bool,
+    /// The limits that follow from its default RBAC rules.
+    #[serde(default)]
+    pub(crate) limits: Vec<LimitName>,
+    /// Further advice, in Markdown.
+    #[serde(default)]
+    pub(crate) notes: Vec<String>,
+    /// The URL of the source code that was read.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    pub(super) read: String,
+    /// The version and scenario that were run behind this boundary. Absent if the source was only read.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only used in the generated reference"))]
+    pub(super) run: Option<String>,
+}
+
+/// An entry that a controller needs in `spec.serviceAccount.exceptions`.
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RequiredException {
+    #[serde(default)]
+    pub(super) group: String,
+    pub(super) resource: String,
+    /// Whether the objects are in the controller's namespace. Otherwise they are cluster-scoped.
+    #[serde(default)]
+    pub(super) namespaced: bool,
+    pub(super) names: Vec<String>,
+    pub(super) reason: String,
+}
+
+impl RequiredException {
+    /// Whether the `declared` exceptions include all of these objects.
+    pub(crate) fn is_covered_by(&self, declared: &[WriteException], pod_namespace: &str) -> bool {
+        let covers = |exception: &WriteException, name| {
+            exception.group == self.group
+                && exception.resource == self.resource
+                && exception.namespace.as_deref() == self.namespaced.then_some(pod_namespace)
+                && (exception.names.is_empty() || exception.names.contains(name))
+        };
+        self.names.iter().all(|name| declared.iter().any(|exception| covers(exception, name)))
+    }
+
+    /// Renders the entry as a YAML flow mapping.
+    pub(crate) fn to_yaml(&self, pod_namespace: &str) -> String {
+        let mut fields = Vec::from_iter((!self.group.is_empty()).then(|| format!("group: {}", self.group)));
+        fields.push(format!("resource: {}", self.resource));
+        fields.extend(self.namespaced.then(|| format!("namespace: {}", json!(pod_namespace))));
+        format!(
+            "{{{}, names: [{}], reason: {}}}",
+            fields.join(", "),
+            self.names.join(", "),
+            json!(self.reason)
+        )
+    }
+}
+
+impl KnownController {
+    /// Whether the controller uses one of `images`, or elects on a Lease of this name by default.
+    pub(super) fn matches(&self, images: &[String], lease: Option<&str>) -> bool {
+        let is_own = |image: &String| {
+            let repository = image_repository(image);
+            let mut prefixes =
+                self.images.iter().filter_map(|suffix| repository.strip_suffix(suffix.as_str()));
+            prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('/'))
+        };
+        let mut leases = self.lease.iter().flat_map(NameTemplates::all);
+        leases.any(|name| Some(name.as_str()) == lease) || images.iter().any(is_own)
+    }
+
+    /// Describes the controller's effects outside the API server, if it has any.
+    pub(crate) fn describe_effects(&self) -> Option<String> {
+        self.effects.as_ref().map(|effects| format!("{} {effects}", self.name))
+    }
+}
+
+/// An image without its tag and its digest.
+pub(crate) fn image_repository(text: &str) -> &str {
+    let image = text.split('@').next().unwrap_or_default();
+    // A colon before a slash belongs to a port.
+    image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |(name, _)| name)
+}

@@ -1,0 +1,405 @@
+//! Matches containers against the system definitions to detect their locks. Start with [`catalog()`].
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
+
+use serde_json::Value;
+
+use super::{
+    controller::KnownController,
+    definition::{
+        ChartContainer, IdentitySource, LockEntry, MatchCondition, ResolvedName, System, SystemLock,
+    },
+    name_templates::NameTemplates,
+    signs::{SignId, SignIndex, SignMatcher, SignSet, SignSources},
+    source_pattern::SourcePattern,
+};
+use crate::{api::TokenKind, util::text::without_password};
+
+/// The name and content of each embedded definition file.
+pub(super) static FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/systems.rs"));
+
+/// A component that must run as a single instance and acquires no lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SingleInstance {
+    /// The name of the application or library.
+    pub(crate) system: &'static str,
+    /// The consequence of running two instances concurrently.
+    pub(crate) consequence: &'static str,
+    /// The remedy, for an application that may have replicas.
+    pub(crate) fix: Option<&'static str>,
+}
+
+/// The result of matching a container against the system definitions.
+#[derive(Debug, Default)]
+pub(crate) struct ContainerMatch {
+    /// The locks that the container acquires.
+    pub(crate) locks: Vec<SystemLock>,
+    /// The components that must run as a single instance.
+    pub(crate) single_instances: Vec<SingleInstance>,
+    /// Whether the container is known to acquire no lock, regardless of its permissions.
+    pub(crate) takes_no_lock: bool,
+    /// Whether the container pools database connections by transaction.
+    pub(crate) is_pooler: bool,
+}
+
+/// A workload's name and namespace, for use in lock name templates.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WorkloadName<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) namespace: &'a str,
+}
+
+/// A segment of a name template.
+#[derive(Debug)]
+enum TemplateSegment {
+    Text(String),
+    Value(SignId),
+    Name,
+    Namespace,
+}
+
+/// A lock definition with its parsed name and namespace templates.
+#[derive(Debug)]
+struct LockDefinition {
+    entry: LockEntry,
+    name: Vec<Vec<TemplateSegment>>,
+    namespace: Vec<Vec<TemplateSegment>>,
+}
+
+#[derive(Debug)]
+enum EntryKind {
+    Lock(Box<LockDefinition>),
+    SingleInstance { why: String, fix: Option<String> },
+    Never,
+    Pooler,
+}
+
+#[derive(Debug)]
+struct CatalogEntry {
+    system: String,
+    when: Vec<Vec<SignMatcher>>,
+    unless: Vec<Vec<SignMatcher>>,
+    kind: EntryKind,
+}
+
+/// The index of all system definitions.
+#[derive(Debug, Default)]
+pub(crate) struct SystemCatalog {
+    signs: SignIndex,
+    entries: Vec<CatalogEntry>,
+    /// For each sign, the indexes of the entries whose `when` conditions use it.
+    by_sign: Vec<Vec<usize>>,
+    controllers: Vec<KnownController>,
+    charts: BTreeMap<String, Vec<ChartContainer>>,
+    /// The source patterns, with the name of their library.
+    source: Vec<(String, SourcePattern)>,
+}
+
+/// Returns the built-in system definitions, which are parsed on first use.
+pub(crate) fn catalog() -> &'static SystemCatalog {
+    static CATALOG: LazyLock<SystemCatalog> = LazyLock::new(|| {
+        // Skip the trailing examples, which only tests use. A test checks that every file parses completely.
+        let rules = |(_, text): &(&str, &str)| serde_saphyr::from_str(text.split("\nexamples:").next()?).ok();
+        SystemCatalog::new(FILES.iter().filter_map(rules).collect())
+    });
+    &CATALOG
+}
+
+/// Describes the known effects outside the API server of a controller with these images or this Lease name.
+pub(crate) fn external_effects(images: &[String], lease: Option<&str>) -> Vec<String> {
+    let controllers = catalog().controllers(images, lease);
+    let effects: BTreeSet<_> =
+        controllers.into_iter().filter_map(KnownController::describe_effects).collect();
+    effects.into_iter().collect()
+}
+
+/// Says what is not known about a controller that has no entry in `controllers`. `None` if it has one.
+pub(crate) fn unknown_effects(images: &[String], lease: Option<&str>) -> Option<&'static str> {
+    catalog().controllers(images, lease).is_empty().then_some(
+        "fencedlock does not know this controller, and fences only its writes to this cluster's API server. If it \
+         also changes something else, such as a cloud, a database or another cluster, add a WriteBoundary of type \
+         External to its lock",
+    )
+}
+
+impl SystemCatalog {
+    fn new(mut systems: Vec<System>) -> Self {
+        let controllers =
+            systems.iter_mut().flat_map(|system| std::mem::take(&mut system.controllers)).collect();
+        let mut signs = SignIndex::default();
+        let mut entries = Vec::new();
+        let mut keys = BTreeSet::new();
+        let mut all_charts = BTreeMap::new();
+        let mut all_source = Vec::new();
+        for System { name: system, locks, alone, never, poolers, charts, source, .. } in systems {
+            all_charts.extend(charts);
+            all_source.extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
+            let mut add = |when: &[MatchCondition],
+                           unless: &[MatchCondition],
+                           kind: EntryKind,
+                           signs: &mut SignIndex| {
+                keys.extend(when.iter().chain(unless).filter_map(|line| line.config.clone()));
+                let lines = |all: &[MatchCondition], signs: &mut SignIndex| {
+                    all.iter().map(|line| signs.line(line)).collect()
+                };
+                entries.push(CatalogEntry {
+                    system: system.clone(),
+                    when: lines(when, signs),
+                    unless: lines(unless, signs),
+                    kind,
+                });
+            };
+            for entry in locks {
+                let mut named = |texts: &Option<NameTemplates>| {
+                    let texts = texts.as_ref().map_or(&[][..], NameTemplates::all);
+                    texts.iter().map(|text| parse_template(text, &mut signs)).collect::<Vec<_>>()
+                };
+                let name = named(&entry.name);
+                let namespace = named(&entry.namespace);
+                let when = entry.when.clone();
+                let unless = entry.unless.clone();
+                add(
+                    &when,
+                    &unless,
+                    EntryKind::Lock(Box::new(LockDefinition { entry, name, namespace })),
+                    &mut signs,
+                );
+            }
+            for entry in alone {
+                add(
+                    &entry.when,
+                    &entry.unless,
+                    EntryKind::SingleInstance { why: entry.why, fix: entry.fix },
+                    &mut signs,
+                );
+            }
+            for (when, kind) in [(never, EntryKind::Never), (poolers, EntryKind::Pooler)] {
+                if !when.is_empty() {
+                    add(&when, &[], kind, &mut signs);
+                }
+            }
+        }
+        signs.build_prefilter(keys.iter().map(|key| key.split('=').next().unwrap_or_default()));
+        let mut by_sign = vec![Vec::new(); usize::from(signs.count()) + 1];
+        for (index, entry) in entries.iter().enumerate() {
+            for part in entry.when.iter().flatten() {
+                by_sign[usize::from(part.sign)].push(index);
+            }
+        }
+        Self { signs, entries, by_sign, controllers, charts: all_charts, source: all_source }
+    }
+
+    /// The containers of a known Helm chart.
+    pub(crate) fn chart(&self, name: &str) -> Option<&[ChartContainer]> {
+        self.charts.get(name).map(Vec::as_slice)
+    }
+
+    /// The patterns for source code, each with the name of its library.
+    pub(crate) fn source_patterns(&self) -> impl Iterator<Item = (&str, &SourcePattern)> {
+        self.source.iter().map(|(library, pattern)| (library.as_str(), pattern))
+    }
+
+    /// Returns the known controllers that use one of `images`, or a Lease of this name.
+    pub(crate) fn controllers(&self, images: &[String], lease: Option<&str>) -> Vec<&KnownController> {
+        self.controllers.iter().filter(|controller| controller.matches(images, lease)).collect()
+    }
+
+    /// Finds the signs in a container's untagged image name, command line and environment variables.
+    pub(crate) fn scan_container<'a>(
+        &self,
+        image: &str,
+        arguments: &[Cow<'_, str>],
+        variables: impl Iterator<Item = (&'a str, Option<Cow<'a, str>>)>,
+    ) -> SignSet {
+        self.signs.scan_container(image, arguments, variables)
+    }
+
+    /// Whether a file in a ConfigMap may contain a setting that a definition uses.
+    pub(crate) fn may_contain_setting(&self, text: &str) -> bool {
+        self.signs.may_contain_setting(text)
+    }
+
+    /// Records the signs that match a setting from a ConfigMap or from a file in it.
+    pub(crate) fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
+        self.signs.scan_setting(key, value, signs);
+    }
+
+    /// Finds the signs in an object outside its containers. `kind` has the format `group/Kind`.
+    pub(crate) fn scan_object(&self, kind: &str, value: &Value) -> SignSet {
+        self.signs.scan_object(kind, value)
+    }
+
+    /// Whether a definition matches on this object kind.
+    pub(crate) fn has_kind(&self, kind: &str) -> bool {
+        self.signs.has_kind(kind)
+    }
+
+    /// Matches a container's signs against the definitions.
+    pub(crate) fn match_container(
+        &'static self,
+        view: &SignSources<'_>,
+        workload: WorkloadName<'_>,
+    ) -> ContainerMatch {
+        let entries: BTreeSet<usize> =
+            view.signs().flat_map(|sign| &self.by_sign[usize::from(sign)]).copied().collect();
+        let holds = |line: &&Vec<SignMatcher>| line.iter().all(|part| part.matches(view));
+        let mut matched = ContainerMatch::default();
+        for entry in entries.into_iter().map(|index| &self.entries[index]) {
+            // An image shows which application runs only if its entrypoint does, or if the command is known.
+            let is_running = |line: &&Vec<SignMatcher>| {
+                !view.replaces_entrypoint
+                    || matches!(entry.kind, EntryKind::Never)
+                    || !line.iter().any(|part| part.is_image)
+                    || line.iter().any(|part| part.presence_only)
+            };
+            let Some(line) = entry
+                .when
+                .iter()
+                .filter(is_running)
+                .find(holds)
+                .filter(|_| !entry.unless.iter().any(|line| holds(&line)))
+            else {
+                continue;
+            };
+            match &entry.kind {
+                EntryKind::Lock(definition) => {
+                    matched.locks.push(resolve_lock(&entry.system, definition, line, view, workload));
+                }
+                EntryKind::SingleInstance { why, fix } => {
+                    matched.single_instances.push(SingleInstance {
+                        system: &entry.system,
+                        consequence: why,
+                        fix: fix.as_deref(),
+                    });
+                }
+                EntryKind::Pooler => matched.is_pooler = true,
+                EntryKind::Never => matched.takes_no_lock = true,
+            }
+        }
+        matched.locks = distinct(&matched.locks);
+        matched
+    }
+
+    /// Returns the application that uses this Lease name by default, if any.
+    pub(crate) fn application_for_lease(&self, name: &str) -> Option<&str> {
+        let uses_name =
+            |entry: &&CatalogEntry| match &entry.kind {
+                EntryKind::Lock(lock) => lock.entry.lock == "Lease"
+                    && lock.name.iter().any(
+                        |pieces| matches!(pieces.as_slice(), [TemplateSegment::Text(text)] if text == name),
+                    ),
+                _ => false,
+            };
+        self.entries.iter().find(uses_name).map(|entry| entry.system.as_str())
+    }
+}
+
+/// Builds a detected lock from its definition and the condition that matched.
+fn resolve_lock(
+    system: &'static str,
+    definition: &'static LockDefinition,
+    line: &[SignMatcher],
+    view: &SignSources<'_>,
+    workload: WorkloadName<'_>,
+) -> SystemLock {
+    let LockDefinition { entry, name, namespace } = definition;
+    let first =
+        |texts: &[Vec<TemplateSegment>]| texts.iter().find_map(|pieces| resolve(pieces, view, workload));
+    let descriptions: Vec<_> = line
+        .iter()
+        .map(|part| part.description.as_str())
+        .filter(|descriptions| !descriptions.is_empty())
+        .collect();
+    SystemLock {
+        system,
+        kind: &entry.lock,
+        name: first(name),
+        namespace: first(namespace),
+        signs: (!descriptions.is_empty()).then(|| descriptions.join(", ")),
+        by_default: entry.default,
+        token: entry.token.unwrap_or(TokenKind::None),
+        qualifier: if line.iter().all(|part| !view.is_certain(part.sign)) {
+            Some(", if the application reads it")
+        } else {
+            entry.likely.then_some(", likely but not certain")
+        },
+        is_cluster_wide: entry.cluster,
+        needs_session: entry.session,
+        uses_hostname_identity: entry.identity == Some(IdentitySource::HostName),
+        times: entry
+            .times
+            .map(|times| [times.lease, times.renew, times.retry].map(|time| time.get().as_secs())),
+    }
+}
+
+/// Parses a name template such as `{config kubernetes.cluster-id}-cluster-config-map`.
+fn parse_template(text: &str, signs: &mut SignIndex) -> Vec<TemplateSegment> {
+    let mut pieces = Vec::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('{') {
+        let (inner, remainder) = after.split_once('}').unwrap_or((after, ""));
+        if !before.is_empty() {
+            pieces.push(TemplateSegment::Text(before.to_owned()));
+        }
+        pieces.push(match inner.split_once(' ') {
+            Some(("command", words)) => TemplateSegment::Value(signs.command(words)),
+            Some(("flag", name)) => TemplateSegment::Value(signs.flag(name)),
+            Some(("variable", name)) => TemplateSegment::Value(signs.variable(name)),
+            Some(("config", name)) => TemplateSegment::Value(signs.key(name)),
+            _ if inner == "name" => TemplateSegment::Name,
+            _ if inner == "namespace" => TemplateSegment::Namespace,
+            // A test rejects unknown placeholders.
+            _ => TemplateSegment::Text(format!("{{{inner}}}")),
+        });
+        rest = remainder;
+    }
+    if !rest.is_empty() {
+        pieces.push(TemplateSegment::Text(rest.to_owned()));
+    }
+    pieces
+}
+
+/// Expands a name template. Returns `None` if a placeholder's value is unknown.
+fn resolve(
+    pieces: &[TemplateSegment],
+    view: &SignSources<'_>,
+    workload: WorkloadName<'_>,
+) -> Option<ResolvedName> {
+    let text = |piece: &TemplateSegment| match piece {
+        TemplateSegment::Text(text) => Some(text.clone()),
+        TemplateSegment::Value(sign) => {
+            view.get(*sign)?.value.as_deref().filter(|value| !value.is_empty()).map(str::to_owned)
+        }
+        TemplateSegment::Name => Some(workload.name.to_owned()),
+        TemplateSegment::Namespace => Some(workload.namespace.to_owned()),
+    };
+    let text: String = pieces.iter().map(text).collect::<Option<_>>()?;
+    // Collapse the double slash from joining "vault/" and "/core/lock", but keep the one in "s3://".
+    let text = text.replace("://", "\0").replace("//", "/").replace('\0', "://");
+    Some(ResolvedName {
+        text: without_password(&text),
+        is_set: pieces.iter().any(|piece| matches!(piece, TemplateSegment::Value(_))),
+    })
+}
+
+/// Removes duplicates, and unnamed locks if a named one of the same kind exists. Several definitions can
+/// match one application.
+fn distinct(locks: &[SystemLock]) -> Vec<SystemLock> {
+    let is_less_specific = |lock: &SystemLock, other: &SystemLock| {
+        lock.kind == other.kind && lock.name.is_none() && other.name.is_some()
+    };
+    let mut unique = Vec::<SystemLock>::new();
+    for lock in locks {
+        let is_duplicate = |other: &SystemLock| {
+            lock.kind == other.kind && lock.name == other.name && lock.namespace == other.namespace
+        };
+        if !locks.iter().any(|other| is_less_specific(lock, other)) && !unique.iter().any(is_duplicate) {
+            unique.push(lock.clone());
+        }
+    }
+    unique
+}

@@ -1,0 +1,123 @@
+//! Prepares a worker's identity and command for every type of boundary (`fencedlock run`, `drill --real`).
+
+use std::ffi::OsString;
+
+use crate::{
+    api::{BoundaryType, FencedLock, GuardMode},
+    backends::{mysql, postgres, redis},
+    boundary::worker_command::{ClaimDelivery, WorkerCommand},
+    client::{hold::Lock, redis::Password},
+    epoch::{Epoch, Holder, claim::claim},
+};
+
+/// The credentials of one worker process, and the types of its lock's boundaries.
+pub(crate) struct WorkerEnvironment {
+    password: Password,
+    /// The type of each boundary, and whether it enforces.
+    boundaries: Vec<(BoundaryType, bool)>,
+    delivery: ClaimDelivery,
+    /// One folder per grant, so that a former owner's process never reads a later claim.
+    option_files: parking_lot::Mutex<Vec<tempfile::TempDir>>,
+}
+
+impl WorkerEnvironment {
+    /// `random` must be newly generated for each process.
+    pub(crate) fn new(random: [u8; 32], lock: &FencedLock) -> Self {
+        Self {
+            password: Password::new(random),
+            boundaries: boundaries(lock),
+            option_files: parking_lot::Mutex::default(),
+            delivery: ClaimDelivery::Standard,
+        }
+    }
+
+    pub(crate) fn with_delivery(self, delivery: ClaimDelivery) -> Self {
+        Self { delivery, ..self }
+    }
+
+    /// Takes account of boundaries that changed while the worker waited for the lock.
+    pub(crate) fn refresh(&mut self, lock: &FencedLock) {
+        self.boundaries = boundaries(lock);
+    }
+
+    /// A unique holder identity that starts with `name`. It always includes the password's hash, because a
+    /// boundary that needs it may be added later.
+    pub(crate) fn identity(&self, name: &str) -> String {
+        self.password.identity(name)
+    }
+
+    /// The identity that the user chose, with the password's hash only if a boundary already needs it.
+    pub(crate) fn explicit_identity(&self, identity: &str) -> String {
+        let needs_password = self.boundaries.iter().any(|&(type_, enforces)| match type_ {
+            BoundaryType::Redis => enforces,
+            BoundaryType::Postgres
+            | BoundaryType::MySQL
+            | BoundaryType::Kubernetes
+            | BoundaryType::ServiceAccount
+            | BoundaryType::External => false,
+        });
+        if needs_password { self.identity(identity) } else { identity.to_owned() }
+    }
+
+    /// Adds the claim and credentials of a grant to a command line.
+    pub(crate) fn command(
+        &self,
+        arguments: &[OsString],
+        lock: &Lock,
+        holder: &Holder,
+        epoch: Epoch,
+    ) -> WorkerCommand {
+        let claim = claim(&lock.namespace, &lock.name, epoch, holder);
+        let mut command = WorkerCommand { arguments: arguments.to_vec(), ..WorkerCommand::default() };
+        for type_ in BoundaryType::ALL {
+            match type_ {
+                // A claim is harmless without a guard, whereas a login fails if its user does not exist.
+                BoundaryType::Postgres => postgres::worker::add_claim(&mut command, &claim, self.delivery),
+                BoundaryType::MySQL if self.boundaries.iter().any(|(found, _)| *found == type_) => {
+                    let folder = mysql::worker::add_claim(&mut command, &claim);
+                    self.option_files.lock().extend(folder);
+                }
+                BoundaryType::Redis if self.boundaries.contains(&(type_, true)) => {
+                    redis::worker::add_login(&mut command, &self.password, lock, epoch);
+                }
+                BoundaryType::Redis
+                | BoundaryType::MySQL
+                | BoundaryType::Kubernetes
+                | BoundaryType::ServiceAccount
+                | BoundaryType::External => {}
+            }
+        }
+        command.set("FENCEDLOCK_EPOCH", epoch.to_string());
+        command.set("FENCEDLOCK_HOLDER", holder.as_str());
+        command.set("FENCEDLOCK_CLAIM", claim);
+        command
+    }
+}
+
+/// Warnings about a command line that do not depend on the lock, and so can precede the wait for it.
+pub(crate) fn startup_warnings(arguments: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
+    let warnings = |type_| match type_ {
+        BoundaryType::Postgres => postgres::worker::warnings(arguments, delivery),
+        BoundaryType::Redis
+        | BoundaryType::MySQL
+        | BoundaryType::Kubernetes
+        | BoundaryType::ServiceAccount
+        | BoundaryType::External => Vec::new(),
+    };
+    BoundaryType::ALL.into_iter().flat_map(warnings).collect()
+}
+
+/// Whether a guard in mode Observe has not reached `epoch` yet. No grant waits for it, so it would count the
+/// owner's first writes as stale.
+pub(crate) fn has_lagging_observer(lock: &FencedLock, epoch: Epoch) -> bool {
+    lock.status.iter().flat_map(|status| &status.boundaries).any(|entry| {
+        matches!(entry.type_, Some(BoundaryType::Postgres | BoundaryType::MySQL))
+            && entry.mode == Some(GuardMode::Observe)
+            && entry.fence < Some(epoch)
+    })
+}
+
+fn boundaries(lock: &FencedLock) -> Vec<(BoundaryType, bool)> {
+    let entries = lock.status.iter().flat_map(|status| &status.boundaries);
+    entries.filter_map(|entry| Some((entry.type_?, entry.mode == Some(GuardMode::Enforce)))).collect()
+}
