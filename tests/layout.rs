@@ -1,7 +1,8 @@
-//! Checks the layout of `src/`: there are no import cycles between files or folders, and a `mod.rs` contains
-//! only module declarations and re-exports.
+//! Checks the layout of `src/`: imports follow [`LAYERS`], there are no import cycles between files or folders,
+//! and a `mod.rs` contains only module declarations and re-exports.
 //!
-//! Each `use` line and path is resolved through re-exports to the defining file. `tests` modules are ignored.
+//! Each `use` line and path is resolved through re-exports to the defining file. The layers also apply to
+//! `tests` modules; the other checks ignore them.
 
 #![allow(
     missing_docs,
@@ -20,9 +21,39 @@ use std::{
 };
 
 use syn::{
-    Attribute, File, Item, UseTree, Visibility,
+    Attribute, Item, UseTree, Visibility,
     visit::{self, Visit},
 };
+
+/// The folders of `src/`, top down. A folder may import only those in lower rows.
+const LAYERS: &[&[&str]] = &[
+    &["cli", "fuzz"],
+    &["admin", "init", "ui", "report"],
+    &["page", "scan"],
+    &["operator", "audit", "worker"],
+    &["backends", "findings"],
+    &["boundary", "systems"],
+    &["manifests"],
+    &["verdict", "client", "ledger"],
+    &["api", "apiserver", "postgres"],
+    &["epoch"],
+    &["util"],
+];
+
+/// The only imports between the folders in `backends/`.
+const BETWEEN_BACKENDS: &[(&str, &str)] = &[("service_account", "kubernetes"), ("ledger", "postgres")];
+
+/// What the tests of a folder may import in addition.
+const IN_TESTS: &[(&str, &str)] = &[
+    // The proof script is tested on the in-memory canary.
+    ("boundary", "backends::memory"),
+    // The examples in the catalogue are tested by auditing them.
+    ("systems", "audit"),
+    ("systems", "findings"),
+];
+
+/// Starts a block of re-exports that keep released paths. It ends at a blank line, and may point upwards.
+const RELEASED: &str = "// Names from earlier releases.";
 
 /// The path of a module, from the crate's root.
 type Module = Vec<String>;
@@ -35,6 +66,14 @@ struct Source {
     /// The local name and the written path of each import.
     imports: Vec<(String, Vec<String>)>,
     paths: Vec<Vec<String>>,
+    /// The paths in `#[cfg(test)]` items that start with `crate`.
+    test_paths: Vec<Vec<String>>,
+}
+
+impl Source {
+    fn written_paths(&self) -> impl Iterator<Item = &Vec<String>> {
+        self.imports.iter().map(|(_, path)| path).chain(self.paths.iter().filter(|path| path.len() > 1))
+    }
 }
 
 fn is_for_tests(attributes: &[Attribute]) -> bool {
@@ -73,7 +112,11 @@ impl<'ast> Visit<'ast> for Source {
             Item::Use(item) => (&item.attrs, None),
             _ => return visit::visit_item(self, item),
         };
-        if !is_for_tests(attributes) {
+        if is_for_tests(attributes) {
+            let mut tests = Self::default();
+            visit::visit_item(&mut tests, item);
+            self.test_paths.extend(tests.written_paths().filter(|path| path[0] == "crate").cloned());
+        } else {
             self.defines.extend(name.map(ToString::to_string));
             visit::visit_item(self, item);
         }
@@ -99,13 +142,13 @@ impl<'ast> Visit<'ast> for Source {
 struct Sources(BTreeMap<Module, Source>);
 
 impl Sources {
-    fn parse(files: impl IntoIterator<Item = (Module, File)>) -> Self {
-        let read = |file: &File| {
+    fn parse(files: impl IntoIterator<Item = (Module, String)>) -> Self {
+        let read = |text: &str| {
             let mut source = Source::default();
-            source.visit_file(file);
+            source.visit_file(&syn::parse_file(text).unwrap());
             source
         };
-        Self(files.into_iter().map(|(module, file)| (module, read(&file))).collect())
+        Self(files.into_iter().map(|(module, text)| (module, read(&text))).collect())
     }
 
     /// Resolves a path in `module` to one from the crate root. Returns `None` for paths outside the crate.
@@ -154,12 +197,7 @@ impl Sources {
         for (module, source) in &self.0 {
             let is_module_root =
                 self.0.keys().any(|other| other.len() > module.len() && other.starts_with(module));
-            let written = source
-                .imports
-                .iter()
-                .map(|(_, path)| path)
-                .chain(source.paths.iter().filter(|path| path.len() > 1));
-            for path in written.filter(|_| !is_module_root) {
+            for path in source.written_paths().filter(|_| !is_module_root) {
                 let Some(file) = self.absolute(module, path).and_then(|path| self.file_of(&path, 9)) else {
                     continue;
                 };
@@ -198,30 +236,140 @@ fn cycles(mut imports_graph: Graph) -> Graph {
     }
 }
 
-fn read(folder: &Path, module: &Module, output: &mut Vec<(Module, File)>) {
+fn module(name: &str) -> Module {
+    name.split("::").filter(|segment| !segment.is_empty()).map(str::to_owned).collect()
+}
+
+fn is_tests(module: &Module) -> bool {
+    module.iter().any(|segment| segment == "tests")
+}
+
+fn row(folder: &str) -> usize {
+    let row = LAYERS.iter().position(|row| row.contains(&folder));
+    row.unwrap_or_else(|| panic!("src/{folder} is in no layer: add it to LAYERS"))
+}
+
+/// `None` if the file has no such block.
+fn without_released_names(text: &str) -> Option<String> {
+    let (before, block) = text.split_once(RELEASED)?;
+    Some(format!("{before}{}", block.split_once("\n\n").map_or("", |(_, after)| after)))
+}
+
+/// The imports that break the layers, as `importer -> imported`. Both the path as it is written and the file
+/// that defines the item must be allowed.
+fn layer_violations(files: &[(Module, String)]) -> BTreeSet<String> {
+    let sources = Sources::parse(files.to_vec());
+    let trimmed = Sources::parse(
+        files.iter().filter_map(|(module, text)| Some((module.clone(), without_released_names(text)?))),
+    );
+    let is_backend = |name: &String| {
+        files.iter().any(|(module, _)| module.len() > 2 && module[0] == "backends" && module[1] == *name)
+    };
+    let is_allowed = |from: &[String], to: &[String]| match (from, to) {
+        ([a, from, ..], [b, to, ..]) if a == "backends" && a == b && is_backend(from) => {
+            from == to || BETWEEN_BACKENDS.contains(&(from, to))
+        }
+        ([from, ..], [to, ..]) => from == to || row(from) < row(to),
+        _ => true,
+    };
+    let is_allowed_in_tests = |from: &[String], to: &[String]| {
+        IN_TESTS.iter().any(|(folder, target)| from[0] == *folder && to.starts_with(&module(target)))
+    };
+    let mut violations = BTreeSet::new();
+    for (from, source) in &sources.0 {
+        let source = trimmed.0.get(from).unwrap_or(source);
+        let paths = source.written_paths().map(|path| (path, is_tests(from)));
+        for (path, is_test) in paths.chain(source.test_paths.iter().map(|path| (path, true))) {
+            let Some(path) = sources.absolute(from, path) else { continue };
+            // Without following re-exports, and with.
+            for to in [0, 9].into_iter().filter_map(|depth| sources.file_of(&path, depth)) {
+                if !(is_allowed(from, &to) || is_test && is_allowed_in_tests(from, &to)) {
+                    violations.insert(format!("{} -> {}", from.join("::"), to.join("::")));
+                }
+            }
+        }
+    }
+    violations
+}
+
+fn read(folder: &Path, module: &Module, output: &mut Vec<(Module, String)>) {
     for entry in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         let name = entry.file_stem().unwrap().to_str().unwrap().to_owned();
-        if entry.is_dir() && name != "tests" {
+        if entry.is_dir() {
             read(&entry, &[&module[..], &[name]].concat(), output);
-        } else if entry.extension().is_some_and(|extension| extension == "rs")
-            && !["main", "tests"].contains(&name.as_str())
-        {
+        } else if entry.extension().is_some_and(|extension| extension == "rs") && name != "main" {
             let is_module_root = ["lib", "mod"].contains(&name.as_str());
             let module = if is_module_root { module.clone() } else { [&module[..], &[name]].concat() };
-            output.push((module, syn::parse_file(&fs::read_to_string(entry).unwrap()).unwrap()));
+            output.push((module, fs::read_to_string(entry).unwrap()));
         }
     }
 }
 
-fn all() -> Vec<(Module, File)> {
+fn all() -> Vec<(Module, String)> {
     let mut output = Vec::new();
     read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &Module::new(), &mut output);
     output
 }
 
+fn without_tests() -> Vec<(Module, String)> {
+    all().into_iter().filter(|(module, _)| !is_tests(module)).collect()
+}
+
+#[test]
+fn imports_follow_the_layers() {
+    let violations = layer_violations(&all());
+    assert!(violations.is_empty(), "move the imported item down, or its user up: {violations:#?}");
+}
+
+#[test]
+fn src_contains_only_the_layers_and_the_crate_roots() {
+    let entries = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap();
+    let found: BTreeSet<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    let expected = LAYERS.concat().into_iter().chain(["lib.rs", "main.rs"]).map(str::to_owned).collect();
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn detects_imports_that_break_the_layers() {
+    let released = format!("{RELEASED}\npub use crate::backends::redis;\n\n");
+    let violations = |from: &str, text: &str| {
+        let files = [
+            ("", ""),
+            ("audit", "pub struct A; pub use crate::verdict::V;"),
+            ("backends", ""),
+            ("backends::kubernetes::k", "pub struct K;"),
+            ("backends::memory::m", "pub struct M;"),
+            ("backends::redis::r", "pub struct R;"),
+            ("boundary", &released),
+            ("verdict", "pub struct V;"),
+            (from, text),
+        ];
+        Vec::from_iter(layer_violations(&files.map(|(name, text)| (module(name), text.to_owned()))))
+    };
+    for (from, text) in [
+        ("operator::a", "use crate::verdict::V;"),
+        ("backends::built_in", "use super::redis::r::R;"),
+        ("backends::service_account::a", "use crate::backends::kubernetes::k::K;"),
+        ("boundary::tests", "use crate::backends::memory::m::M;"),
+    ] {
+        assert_eq!(violations(from, text), [""; 0], "{from}: {text}");
+    }
+    for (from, text, to) in [
+        ("operator::a", "use crate::audit::A;", "audit"),
+        ("operator::a", "use crate::audit::V;", "audit"),
+        ("boundary::a", "struct B(super::redis::r::R);", "backends::redis::r"),
+        ("boundary::a", "pub use crate::backends::memory::m::M;", "backends::memory::m"),
+        ("backends::mysql::a", "use crate::backends::redis::r::R;", "backends::redis::r"),
+        ("verdict::a", "#[cfg(test)] mod tests { use crate::audit::A; }", "audit"),
+        ("verdict::a", &format!("{released}use crate::audit::A;"), "audit"),
+    ] {
+        assert_eq!(violations(from, text), [format!("{from} -> {to}")], "{text}");
+    }
+}
+
 #[test]
 fn imports_are_acyclic() {
-    let imports_graph = Sources::parse(all()).imports_graph();
+    let imports_graph = Sources::parse(without_tests()).imports_graph();
     assert!(imports_graph.len() > 100, "{} files import others", imports_graph.len());
     assert_eq!(cycles(folders(&imports_graph)), Graph::new(), "folders");
     assert_eq!(cycles(imports_graph), Graph::new(), "files");
@@ -229,12 +377,12 @@ fn imports_are_acyclic() {
 
 #[test]
 fn mod_rs_contains_only_declarations_and_reexports() {
-    let files = all();
+    let files = without_tests();
     let is_folder = |module: &Module| {
         files.iter().any(|(other, _)| other.len() > module.len() && other.starts_with(module))
     };
-    for (module, file) in files.iter().filter(|(module, _)| is_folder(module)) {
-        for item in &file.items {
+    for (module, text) in files.iter().filter(|(module, _)| is_folder(module)) {
+        for item in &syn::parse_file(text).unwrap().items {
             let is_declaration = match item {
                 Item::Mod(item) => item.content.is_none(),
                 Item::Use(item) => !matches!(item.vis, Visibility::Inherited),
@@ -252,15 +400,11 @@ fn mod_rs_contains_only_declarations_and_reexports() {
 /// Includes cycles through re-exports, qualified paths and macro arguments.
 #[test]
 fn detects_import_cycle_between_two_files() {
-    let module = |name: &str| {
-        name.split("::").filter(|segment| !segment.is_empty()).map(str::to_owned).collect::<Module>()
-    };
     let count = |a: &str, b: &str| {
         let files =
             [("", "mod a; mod folder;"), ("folder", "mod b; pub use b::B;"), ("a", a), ("folder::b", b)];
         let imports_graph =
-            Sources::parse(files.map(|(name, text)| (module(name), syn::parse_file(text).unwrap())))
-                .imports_graph();
+            Sources::parse(files.map(|(name, text)| (module(name), text.to_owned()))).imports_graph();
         (cycles(imports_graph.clone()).len(), cycles(folders(&imports_graph)).len())
     };
     assert_eq!(count("use crate::folder::B; pub struct A;", "pub struct B;"), (0, 0));
