@@ -12,7 +12,7 @@ use super::{
     error::BackendError,
     resolve::{ChannelBinding, ReferencedSecrets, ResolvedConnection, SPEC_FIELD, SecretData},
 };
-use crate::api::{ConnectionSpec, FencedLock, SecretKeyRef, WriteBoundary};
+use crate::api::{Connection, ConnectionSpec, FencedLock, SecretKeyRef, WriteBoundary};
 
 /// The timeout for reads from the API server.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -38,6 +38,19 @@ pub enum ConnectionSource {
         /// CA certificates in PEM.
         authorities: Option<Vec<u8>>,
     },
+}
+
+impl ConnectionSource {
+    /// The settings for a server whose URL is in a Secret in the boundary's namespace.
+    pub(crate) fn from_secret(
+        client: &Client,
+        namespace: &str,
+        connection: &Connection,
+        field: &'static str,
+    ) -> Self {
+        let key = connection.secret_key_ref.clone();
+        Self::Secret { client: client.clone(), namespace: namespace.to_owned(), key, field }
+    }
 }
 
 impl std::fmt::Debug for ConnectionSource {

@@ -1,5 +1,5 @@
 //! The operator's Prometheus metrics. Label values are bounded and never include an object's name. Metrics
-//! that can be derived from the caches are computed on each scrape, in `endpoints`.
+//! that can be derived from the caches are computed on each scrape, in `collector`.
 
 use std::{
     collections::HashMap,

@@ -5,6 +5,7 @@
 //! each through `facts` → [`decide`] → `write`. The rules for epochs and verdicts are in [`crate::epoch`] and
 //! [`crate::verdict`].
 
+mod collector;
 mod crd_drift;
 pub mod decide;
 mod endpoints;
@@ -19,6 +20,7 @@ mod reconcile;
 pub(crate) mod run;
 mod settings;
 mod shard;
+mod shards;
 mod state;
 pub(crate) mod uninstall;
 mod watch;

@@ -12,13 +12,12 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    crd_drift,
-    endpoints::{self, Shards},
-    heartbeat,
+    crd_drift, endpoints, heartbeat,
     metrics::Metrics,
     reconcile::{self, unclassified},
     settings::{Scope, Settings},
     shard::{Shard, ShardConfig},
+    shards::Shards,
     state::{guard_index::GuardIndex, watch_health::WatchHealth},
     watch,
 };

@@ -5,6 +5,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `backend`, `examine` | the backend and its examination |
+//! | `factory` | create the backend of a WriteBoundary |
 //! | `connection` | connect to the primary |
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges |
@@ -20,6 +21,7 @@ pub(crate) mod audit;
 mod backend;
 mod connection;
 mod examine;
+pub(super) mod factory;
 mod guard;
 pub(super) mod manual_guard;
 mod monitor;
@@ -29,4 +31,3 @@ pub(crate) mod worker;
 pub use backend::MySql;
 pub(crate) use backend::has_outdated_proof;
 pub(super) use guard::context::SharedState;
-pub(super) use guard::template::trigger_prefix;

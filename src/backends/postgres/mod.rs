@@ -7,6 +7,7 @@
 //! | `managed`, `conditional` | the two backends |
 //! | `database` | share connections and reads among boundaries |
 //! | `coverage` | read the tables that the writer roles may write |
+//! | `factory` | create the backend of a WriteBoundary |
 //! | `connection` | connect to the primary |
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
@@ -20,8 +21,9 @@
 pub(crate) mod audit;
 pub(crate) mod conditional;
 pub(crate) mod connection;
-pub(super) mod coverage;
+mod coverage;
 mod database;
+pub(super) mod factory;
 mod guard;
 mod managed;
 pub(super) mod manual_guard;

@@ -8,6 +8,7 @@
 //! | `backend`, `examine`, `poll` | the backend, its examination and its poller |
 //! | `template` | the definition of the guard |
 //! | `shared_state` | the state that all boundaries share |
+//! | `factory` | create the backend of a WriteBoundary |
 //! | `connection` | connect to the primary |
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
@@ -19,6 +20,7 @@ mod audit;
 mod backend;
 mod connection;
 mod examine;
+pub(super) mod factory;
 mod guard;
 pub(super) mod manual_guard;
 mod monitor;

@@ -16,7 +16,7 @@ use crate::{
     api::{ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch},
     backends::postgres::{
         audit::{bypass, server},
-        connection::session::{ConnectionConfig, Session},
+        connection::{session::Session, settings::ConnectionConfig},
         database::Database,
         guard::{
             self,

@@ -13,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::session::{ConnectionConfig, Session};
+use super::{session::Session, settings::ConnectionConfig};
 use crate::boundary::{access::Connector, recent::RecentReads, report::ExamineError};
 
 /// How long a session stays open without work. It occupies a slot on the server, and blocks DROP DATABASE.

@@ -1,4 +1,4 @@
-//! Installs, upgrades and removes a managed guard. `guard` reads the installed state.
+//! Installs, upgrades and removes a managed guard. `reading` reads the installed state.
 
 use std::time::Duration;
 

@@ -8,6 +8,7 @@ pub(crate) mod layout;
 pub(crate) mod names;
 pub(crate) mod observed;
 pub(crate) mod other_guards;
+mod reading;
 pub(crate) mod roles_in_use;
 pub(crate) mod script;
 pub(crate) mod tables;
@@ -15,4 +16,4 @@ pub(crate) mod template;
 pub(crate) mod termination;
 
 pub(crate) use installed::{Declaration, Differences, FenceRecord, InstalledGuard, RefusedWriter};
-pub(crate) use installed::{installed_hash, read, read_record, read_without_canary};
+pub(crate) use reading::{installed_hash, read, read_record, read_without_canary};

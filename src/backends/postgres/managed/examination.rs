@@ -15,7 +15,10 @@ use crate::{
             bypass, server,
             sharing::{self, Sharing},
         },
-        connection::session::{ConnectionConfig, Session, sql_error},
+        connection::{
+            session::{Session, sql_error},
+            settings::ConnectionConfig,
+        },
         guard::{
             self, activate, install, keys, observed, roles_in_use,
             template::{Epochs, GuardTemplate},

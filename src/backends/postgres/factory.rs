@@ -1,0 +1,82 @@
+//! Creates the backend and the permission reader of a WriteBoundary.
+
+use std::sync::Arc;
+
+use futures::FutureExt;
+use kube::{Client, ResourceExt};
+
+use super::{BoundaryRef, Conditional, Database, Databases, Postgres, coverage, trigger};
+use crate::{
+    api::{FencedLock, GuardMode, WriteBoundary, WritesPerEpoch},
+    boundary::{Backend, ConnectionSource, Connector, PermissionReader, blocked::BlockedActivations},
+    verdict::coverage::GuardId,
+};
+
+fn database(
+    client: &Client,
+    databases: &Databases,
+    boundary: &WriteBoundary,
+) -> Option<(ConnectionSource, Arc<Database>)> {
+    let namespace = boundary.namespace()?;
+    let connection = &boundary.spec.postgres.as_ref()?.connection;
+    let access = ConnectionSource::from_secret(
+        client,
+        &namespace,
+        connection,
+        "spec.postgres.connection.secretKeyRef",
+    );
+    let connector = Connector::from(access.clone()).with_spec(boundary.spec.connection.as_ref());
+    Some((access, databases.get(&namespace, &connector)))
+}
+
+pub(crate) fn backend(
+    client: &Client,
+    databases: &Databases,
+    blocked: &BlockedActivations,
+    boundary: &WriteBoundary,
+    lock: Option<&FencedLock>,
+) -> Option<Arc<dyn Backend>> {
+    let spec = boundary.spec.postgres.clone()?;
+    let boundary_ref = BoundaryRef {
+        namespace: &boundary.namespace()?,
+        boundary: &boundary.name_any(),
+        lock: &boundary.spec.lock_ref.name,
+        uid: boundary.metadata.uid.as_deref().unwrap_or_default(),
+        generation: boundary.metadata.generation.unwrap_or_default(),
+    };
+    let (access, database) = database(client, databases, boundary)?;
+    if let Some(declared) = spec.conditional_update.clone() {
+        let writes = boundary.spec.writes_per_epoch.unwrap_or(WritesPerEpoch::Many);
+        return Some(Arc::new(
+            Conditional::new(access, boundary_ref, spec, declared, writes).with_database(database),
+        ));
+    }
+    let mode = boundary.spec.mode.unwrap_or(GuardMode::Observe);
+    let mut guarded = Postgres::new(access, boundary_ref, spec, mode, Arc::clone(blocked));
+    if let Some(lock) = lock {
+        guarded = guarded.with_database_epochs(lock.spec.has_database_epochs());
+    }
+    Some(Arc::new(guarded.with_database(database)))
+}
+
+pub(crate) fn permission_reader(
+    client: &Client,
+    databases: &Databases,
+    boundary: &WriteBoundary,
+) -> Option<PermissionReader> {
+    let namespace = boundary.namespace()?;
+    let spec = boundary.spec.postgres.clone()?;
+    let (_, database) = database(client, databases, boundary)?;
+    let store_id = boundary.spec.store_id(&spec.connection);
+    let trigger = trigger(&namespace, &boundary.name_any(), &boundary.spec.lock_ref.name);
+    let read = |_| {
+        let requested = tokio::time::Instant::now();
+        async move { coverage::read(&database, requested, (&namespace, &store_id), &spec.writer_roles).await }
+            .boxed()
+    };
+    Some(PermissionReader {
+        guard_ids: vec![GuardId::trigger(&trigger)],
+        input_hash: 0,
+        read: Box::new(read),
+    })
+}

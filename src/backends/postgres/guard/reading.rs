@@ -1,0 +1,155 @@
+//! Reads the installed guard from the catalogue.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use postgres_protocol::escape::escape_literal;
+
+use super::{
+    installed::{FenceRecord, InstalledGuard, KeyState, RefusedWriter, TakeState},
+    names::{FUNCTIONS, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
+    tables::{self, GuardedTable},
+    template::{GuardTemplate, OPTIONAL_FUNCTIONS},
+};
+use crate::{
+    backends::postgres::connection::session::{Reader, sql_error},
+    boundary::error::BackendError,
+    util::sql::render,
+};
+
+/// Reads the installed guard and its canary. Read-only.
+pub(crate) async fn read(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<InstalledGuard, BackendError> {
+    let installed = read_without_canary(reader, template).await?;
+    let canary = template.for_canary();
+    let (canary_tables, missing) = tables::read(reader, &canary).await?;
+    // In earlier versions, a guard and its canary have the same hash.
+    let is_current = installed.hash == Some(template.expected_hash());
+    let expected = if is_current { Some(canary.expected_hash()) } else { installed.hash.clone() };
+    let is_same = expected.is_some() && installed_hash(reader, &canary).await? == expected;
+    // A table that was renamed keeps its guard until the declaration is corrected.
+    let undeclared = if installed.missing.is_empty() {
+        tables::undeclared(reader, template, &installed.tables).await?
+    } else {
+        Vec::new()
+    };
+    Ok(InstalledGuard {
+        has_canary: is_same && missing.is_empty() && !canary_tables.iter().any(GuardedTable::needs_trigger),
+        undeclared,
+        ..installed
+    })
+}
+
+/// Reads the guard of the declared tables, and reports the canary as absent. Takes no lock on these tables.
+pub(crate) async fn read_without_canary(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<InstalledGuard, BackendError> {
+    let ((tables, missing), bodies, record) = futures::try_join!(
+        tables::read(reader, template),
+        read_bodies(reader, template),
+        read_record(reader, &template.names)
+    )?;
+    let hash = bodies.as_ref().map(|bodies| template.hash(bodies.iter().map(String::as_str)));
+    Ok(InstalledGuard { record, bodies, hash, tables, missing, undeclared: Vec::new(), has_canary: false })
+}
+
+/// The hash of the installed functions; `None` when one is missing.
+pub(crate) async fn installed_hash(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<Option<String>, BackendError> {
+    Ok(read_bodies(reader, template).await?.map(|bodies| template.hash(bodies.iter().map(String::as_str))))
+}
+
+/// The bodies of the functions, as [`InstalledGuard`] has them.
+async fn read_bodies(
+    reader: Reader<'_>,
+    template: &GuardTemplate,
+) -> Result<Option<Vec<String>>, BackendError> {
+    let names = &template.names;
+    let all: Vec<_> = FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS).map(|name| names.plain(name)).collect();
+    let required = &all[..FUNCTIONS.len()];
+    let sql = include_str!("../queries/function_bodies.sql");
+    let functions = reader.prepared(sql, &[&SCHEMA, &all, &required, &names.object("keys")]).await?;
+    let is_complete = functions.iter().filter(|row| row.get("is_required")).count() == FUNCTIONS.len();
+    Ok(is_complete.then(|| functions.iter().map(|row| row.get("body")).collect()))
+}
+
+/// The fence's row; `None` when there is no fence.
+pub(crate) async fn read_record(
+    reader: Reader<'_>,
+    names: &ObjectNames,
+) -> Result<Option<FenceRecord>, BackendError> {
+    let sequences: Vec<_> =
+        ["epoch", "refused", "last", "floor", "refused_takes", "claim_seen", "last_claim"]
+            .into_iter()
+            .chain(ROLE_SEQUENCES)
+            .map(|name| names.object(name))
+            .collect();
+    let sql = include_str!("../queries/fence_table.sql");
+    let relation = reader.prepared(sql, &[&SCHEMA, &names.plain("fence"), &sequences]).await?.pop();
+    let Some(relation) = relation else { return Ok(None) };
+    // PostgreSQL 18 returns NULL for a sequence that the role may not read, as for one that was never used.
+    if let Some(sequence) = relation.get::<_, Option<&str>>("unreadable_sequence") {
+        return Err(BackendError::Refused(format!(
+            "the operator's role may not read sequence {sequence}: grant it SELECT, or apply the output of \
+             `fencedlock guard print`"
+        )));
+    }
+    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
+    values.extend(
+        [
+            "epoch",
+            "refused",
+            "last",
+            TAKE,
+            "floor",
+            "refused_takes",
+            "writer_seen",
+            "claim_seen",
+            "last_claim",
+            "keys",
+        ]
+        .map(|object| (format!("@{object}@"), escape_literal(&names.object(object)))),
+    );
+    let sql = render(include_str!("../queries/fence_record.sql"), &values);
+    let row = reader.client.query_typed(&sql, &[]).await.map_err(|error| sql_error(&error))?.pop();
+    Ok(row.map(|row| FenceRecord {
+        lock: row.get("lock"),
+        epoch: row.get("epoch"),
+        claim: row.get("claim"),
+        sequence_epoch: row.get("sequence_epoch"),
+        refused: row.get("refused"),
+        nonce: row.get("nonce"),
+        boundary_uid: row.get("declared"),
+        generation: row.get("generation"),
+        guard: row.get("guard"),
+        guarded: row.get("guarded"),
+        last_refused: row.get::<_, Option<i64>>("last_refused").and_then(RefusedWriter::unpack),
+        oid: relation.get("oid"),
+        is_unlogged: relation.get("is_unlogged"),
+        takes: TakeState {
+            are_enabled: row.get("has_take"),
+            has_shared_functions: row.get("has_shared_functions"),
+            floor: row.get("floor"),
+            refused: row.get("refused_takes"),
+        },
+        records_roles: row.get("records_roles"),
+        claim_seen: row.get("claim_seen"),
+        last_claim_at: row.get::<_, Option<f64>>("seconds_since_claim").and_then(seconds_ago),
+        keys: row.get::<_, Option<bool>>("are_keys_unlogged").map(|is_unlogged| KeyState {
+            is_unlogged,
+            do_epochs_rise: row.get("do_epochs_rise"),
+            has_shared_functions: row.get("has_shared_key_functions"),
+        }),
+    }))
+}
+
+/// Converts an age, which needs no agreement between the server's clock and the operator's. A negative one shows that
+/// the server's clock went back, and says nothing.
+fn seconds_ago(seconds: f64) -> Option<Timestamp> {
+    Timestamp::now().checked_sub(Duration::try_from_secs_f64(seconds).ok()?).ok()
+}

@@ -1,0 +1,162 @@
+//! Reads a lock and its related objects from the cluster.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::{coordination::v1::Lease, core::v1::Pod, events::v1::Event},
+    apimachinery::pkg::apis::meta::v1::Time,
+    jiff::Timestamp,
+};
+use kube::{Api, Client, ResourceExt, api::ListParams, core::ObjectList};
+
+use crate::{
+    api::{BoundaryAdditions, Extended, FencedLock, WriteBoundary},
+    apiserver,
+    cli::{failure::Failure, support::cluster},
+    client::dated_lease::DatedLease,
+    epoch::term::LeaseView,
+    scan,
+    verdict::installation::{Note, guard::AdmissionGuard, heartbeat::status_written_at},
+};
+
+/// A lock and the related objects to display.
+pub(super) struct LockDetails {
+    pub(super) lock: Extended<FencedLock>,
+    /// Without the verdicts of those whose guards are not in force.
+    pub(super) boundaries: Vec<WriteBoundary>,
+    /// The other fields of each boundary, by name.
+    pub(super) additions: BTreeMap<String, BoundaryAdditions>,
+    /// The doubts about the operator and the guards.
+    pub(super) notes: Vec<Note>,
+    pub(super) lease: Result<Option<LeaseView>, String>,
+    /// The time at which the held Lease expired, by the API server's clock.
+    pub(super) lease_expired: Option<Timestamp>,
+    pub(super) events: Vec<Event>,
+    /// For each ServiceAccount boundary in mode Observe, the account's pods other than the owner's.
+    pub(super) other_pods: BTreeMap<String, Vec<String>>,
+    /// Error messages for the kinds that could not be listed.
+    pub(super) list_errors: Vec<String>,
+}
+
+impl LockDetails {
+    pub(super) fn checked_at(&self, boundary: &str) -> Option<Timestamp> {
+        Some(self.additions.get(boundary)?.status.checked_at.as_ref()?.0)
+    }
+}
+
+pub(super) async fn gather(
+    context: Option<&String>,
+    namespace: Option<&String>,
+    name: &str,
+) -> Result<LockDetails, Failure> {
+    let (client, namespace) = cluster::connect(context, namespace).await?;
+    let lock: Extended<FencedLock> = cluster::get_lock_as(&client, &namespace, name).await?;
+    // Boundaries and Events are optional: without permission to list them, the rest is still useful.
+    let mut list_errors = Vec::new();
+    let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), &namespace);
+    let mut boundaries =
+        items_or_note("WriteBoundaries", api.list(&ListParams::default()).await, &mut list_errors);
+    for error in &mut list_errors {
+        error.push_str(". Their guards were not checked");
+    }
+    boundaries.retain(|b| b.spec.lock_ref.name == name || lock.spec.write_boundaries.contains(&b.name_any()));
+    let notes = check_installation(&client, &lock, &mut boundaries).await;
+    let (additions, boundaries): (_, Vec<_>) = boundaries
+        .into_iter()
+        .map(|boundary| ((boundary.name_any(), boundary.additions), boundary.object))
+        .unzip();
+    let lease = match &lock.spec.coordinator.lease {
+        None => Ok(None),
+        Some(lease) => {
+            DatedLease::get(&Api::<Lease>::namespaced(client.clone(), &namespace), &lease.name).await
+        }
+    };
+    let expired_at = lease.iter().flatten().find_map(DatedLease::expired_at);
+    let lease = lease
+        .map(|dated| dated.map(|dated| LeaseView::from(dated.lease)))
+        .map_err(|error| apiserver::error_message(&error));
+    let lease_expired =
+        expired_at.filter(|_| lease.iter().flatten().any(|lease| !matches!(lease.holder, Ok(None))));
+    let other_pods = other_pods(&client, &lock, &boundaries).await;
+    let selector = ListParams::default().fields(&format!("regarding.name={name},regarding.kind=FencedLock"));
+    let mut events = items_or_note(
+        "Events",
+        Api::<Event>::namespaced(client, &namespace).list(&selector).await,
+        &mut list_errors,
+    );
+    events.sort_by_key(|e| e.event_time.as_ref().map(|t| t.0));
+    Ok(LockDetails {
+        lock,
+        boundaries,
+        additions,
+        notes,
+        lease,
+        lease_expired,
+        events,
+        other_pods,
+        list_errors,
+    })
+}
+
+/// Checks the operator and the admission guards, and withdraws the verdicts of guards that are not in force.
+async fn check_installation(
+    client: &Client,
+    lock: &FencedLock,
+    boundaries: &mut [Extended<WriteBoundary>],
+) -> Vec<Note> {
+    let namespace = lock.namespace().unwrap_or_default();
+    let guard = |boundary: &Extended<WriteBoundary>| {
+        let name = (namespace.as_str(), boundary.metadata.name.as_deref()?);
+        AdmissionGuard::of(name, &boundary.spec, boundary.status.as_ref()?, &lock.spec, lock.status.as_ref())
+    };
+    let installation = scan::installation::read(client, boundaries.iter().filter_map(guard).collect()).await;
+    let mut written_at = status_written_at(lock.managed_fields());
+    for boundary in boundaries {
+        written_at = written_at.max(status_written_at(boundary.managed_fields()));
+        if let Some(guard) = guard(boundary)
+            && let Some(status) = &mut boundary.object.status
+            && installation.correct(&guard, status)
+        {
+            boundary.additions.status.checked_at = Some(Time(Timestamp::now()));
+        }
+    }
+    installation.notes(&BTreeMap::from([(namespace.as_str(), written_at)]))
+}
+
+/// Lists the pods that mode Enforce would refuse, by boundary. Omits a boundary if its pods cannot be listed.
+async fn other_pods(
+    client: &Client,
+    lock: &FencedLock,
+    boundaries: &[WriteBoundary],
+) -> BTreeMap<String, Vec<String>> {
+    let lease = lock.spec.coordinator.lease.as_ref();
+    let namespace = lease.and_then(|lease| lease.pod_namespace.clone()).or_else(|| lock.namespace());
+    let api = Api::<Pod>::namespaced(client.clone(), &namespace.unwrap_or_default());
+    let owner = lock.status.as_ref().and_then(|status| status.grant.as_ref()?.term.pod_uid.as_ref());
+    let mut by_boundary = BTreeMap::new();
+    for boundary in boundaries.iter().filter(|boundary| boundary.spec.observes()) {
+        let Some(account) = &boundary.spec.service_account else { continue };
+        let running =
+            format!("spec.serviceAccountName={},status.phase!=Succeeded,status.phase!=Failed", account.name);
+        if let Ok(pods) = api.list_metadata(&ListParams::default().fields(&running)).await {
+            let others = pods.iter().filter(|pod| pod.metadata.uid.as_ref() != owner);
+            by_boundary.insert(boundary.name_any(), others.map(ResourceExt::name_any).collect());
+        }
+    }
+    by_boundary
+}
+
+/// Returns the items of a list, or records its error in `list_errors` and returns none.
+fn items_or_note<K: Clone>(
+    kind: &str,
+    listing: kube::Result<ObjectList<K>>,
+    list_errors: &mut Vec<String>,
+) -> Vec<K> {
+    match listing {
+        Ok(list) => return list.items,
+        Err(error) => {
+            list_errors.push(format!("{kind} could not be listed: {}", apiserver::error_message(&error)));
+        }
+    }
+    Vec::new()
+}

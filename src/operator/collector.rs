@@ -1,0 +1,189 @@
+//! The metrics that are computed from the caches on each scrape.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+    time::Instant,
+};
+
+use k8s_openapi::jiff::Timestamp;
+use prometheus_client::{
+    collector::Collector,
+    encoding::{DescriptorEncoder, EncodeMetric},
+    metrics::{MetricType, gauge::ConstGauge},
+};
+use tokio::sync::watch;
+
+use super::{facts::orphans, metrics::Metrics, shard::Shard, shards::Shards};
+use crate::{
+    api::{BoundaryType, Fenced},
+    verdict::acceptance,
+};
+
+/// A Prometheus collector that counts the cached locks and boundaries on each scrape.
+#[derive(Debug)]
+pub(super) struct CacheCollector {
+    pub(super) shards: Arc<Shards>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) is_leader: watch::Receiver<bool>,
+}
+
+/// Encodes a gauge family with one series for each pair of label values.
+fn encode_gauge_family<A, B>(
+    encoder: &mut DescriptorEncoder<'_>,
+    (name, help): (&str, &str),
+    labels: [&str; 2],
+    count: BTreeMap<(A, B), i64>,
+    label_values: impl Fn(A, B) -> [String; 2],
+) -> fmt::Result {
+    let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for ((a, b), number) in count {
+        let [a, b] = label_values(a, b);
+        ConstGauge::new(number).encode(metric.encode_family(&[(labels[0], a), (labels[1], b)])?)?;
+    }
+    Ok(())
+}
+
+/// The label value for a class or type. A malformed object has neither.
+fn kind(kind: Option<impl fmt::Debug>) -> String {
+    kind.map_or_else(|| "Malformed".into(), |kind| format!("{kind:?}"))
+}
+
+impl CacheCollector {
+    fn encode_unreachable(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let stores = BoundaryType::ALL.into_iter().filter(|type_| type_.kind().is_outside_cluster);
+        let mut counts: BTreeMap<_, i64> = stores.map(|type_| (type_, 0)).collect();
+        for shard in self.shards.all() {
+            shard.boundaries.summaries(|boundary| {
+                if let Some(type_) = boundary.type_.filter(|_| boundary.is_unreachable) {
+                    *counts.entry(type_).or_default() += 1;
+                }
+            });
+        }
+        let help = "WriteBoundaries whose store does not answer the operator, by type";
+        let mut metric =
+            encoder.encode_descriptor("boundaries_unreachable", help, None, MetricType::Gauge)?;
+        for (type_, count) in counts {
+            ConstGauge::new(count).encode(metric.encode_family(&[("type", type_.to_string())])?)?;
+        }
+        Ok(())
+    }
+
+    fn encode_watch_health(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Time of the last successful response to a watch, in Unix seconds; with several \
+                    namespaces, the oldest one";
+        let mut last_response = encoder.encode_descriptor(
+            "watch_last_answer_timestamp_seconds",
+            help,
+            None,
+            MetricType::Gauge,
+        )?;
+        let mut oldest = BTreeMap::new();
+        for (kind, at) in self.shards.all().into_iter().flat_map(|shard| shard.watch_health.last_success()) {
+            let oldest = oldest.entry(kind).or_insert(at);
+            *oldest = at.min(*oldest);
+        }
+        for (kind, at) in oldest {
+            ConstGauge::new(at).encode(last_response.encode_family(&[("kind", kind)])?)?;
+        }
+        Ok(())
+    }
+}
+
+impl Collector for CacheCollector {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let now = Timestamp::now();
+        // There may be 100,000 objects, so count by enum value and format labels only for the totals.
+        let mut locks = BTreeMap::new();
+        let mut fenced = BTreeMap::new();
+        let mut owners = BTreeMap::new();
+        let mut boundaries = BTreeMap::new();
+        let mut accepted = BTreeMap::new();
+        for shard in self.shards.all() {
+            self.metrics.leases_expired(shard.leases.take_expiry_count(Instant::now()));
+            shard.locks.summaries(|lock| {
+                *locks.entry((lock.class, lock.verdict)).or_default() += 1;
+                *fenced.entry((lock.class, lock.fenced.unwrap_or(Fenced::No))).or_default() += 1;
+                if let Some(grant) = lock.grant {
+                    *owners.entry((lock.class, grant)).or_default() += 1;
+                }
+            });
+            shard.boundaries.summaries(|boundary| {
+                *boundaries.entry((boundary.type_, boundary.verdict)).or_default() += 1;
+                if let Some(expires) = boundary.accepted_until {
+                    let (expiry, _) =
+                        acceptance::expiry_state_until(expires, now, acceptance::WARNING_PERIOD);
+                    *accepted.entry((boundary.type_, expiry)).or_default() += 1;
+                }
+            });
+        }
+        self.encode_watch_health(&mut encoder)?;
+        self.encode_unreachable(&mut encoder)?;
+        let help = "1 on the leading replica, 0 on standbys";
+        let leader = encoder.encode_descriptor("leader", help, None, MetricType::Gauge)?;
+        ConstGauge::new(i64::from(*self.is_leader.borrow())).encode(leader)?;
+        let unclassified = |shard: Arc<Shard>| {
+            shard.unclassified.count(Timestamp::now(), |lease| shard.leases.is_followed(lease))
+        };
+        let unclassified: usize = self.shards.all().into_iter().map(unclassified).sum();
+        let help = "Leases used as locks that have neither a FencedLock nor a suppression; node heartbeats \
+                    and API server identities are not counted";
+        let leases = encoder.encode_descriptor("unclassified_leases", help, None, MetricType::Gauge)?;
+        ConstGauge::new(i64::try_from(unclassified).unwrap_or(i64::MAX)).encode(leases)?;
+        let mut open = BTreeMap::<&str, u64>::new();
+        for (reason, number) in self.shards.all().iter().flat_map(|shard| shard.ledgers.unreconciled()) {
+            let sum = open.entry(reason).or_default();
+            *sum = sum.saturating_add(number);
+        }
+        let help = "Entries of operation ledgers that need manual reconciliation, by reason: the outcome \
+                    is overdue, or a work item was sent more than once; LedgerUnread counts ledgers that \
+                    cannot be read";
+        let mut unreconciled =
+            encoder.encode_descriptor("operations_unreconciled", help, None, MetricType::Gauge)?;
+        for (reason, number) in open {
+            ConstGauge::new(i64::try_from(number).unwrap_or(i64::MAX))
+                .encode(unreconciled.encode_family(&[("reason", reason)])?)?;
+        }
+        let orphans: BTreeSet<String> =
+            self.shards.all().iter().flat_map(|shard| orphans::all(shard)).collect();
+        let help = "Guards without a WriteBoundary, in databases that another WriteBoundary uses";
+        let guards = encoder.encode_descriptor("orphaned_guards", help, None, MetricType::Gauge)?;
+        ConstGauge::new(i64::try_from(orphans.len()).unwrap_or(i64::MAX)).encode(guards)?;
+        let verdict = |is_read: bool, verdict| if is_read { verdict } else { "Invalid".to_owned() };
+        let help = "FencedLocks by class and verdict";
+        encode_gauge_family(&mut encoder, ("locks", help), ["class", "verdict"], locks, |c, v| {
+            [kind(c), verdict(c.is_some(), label(v))]
+        })?;
+        let help = "FencedLocks by class and by whether former owners are refused: Yes, Partly or No";
+        encode_gauge_family(
+            &mut encoder,
+            ("locks_fenced", help),
+            ["class", "fenced"],
+            fenced,
+            |class, fenced| [kind(class), fenced.to_string()],
+        )?;
+        let help = "Owners of FencedLocks by the lock's class and the state of their grant; Blocked and \
+                    Revoked owners cannot work without intervention";
+        encode_gauge_family(&mut encoder, ("owners", help), ["class", "grant"], owners, |class, grant| {
+            [kind(class), format!("{grant:?}")]
+        })?;
+        let help =
+            "Risk acceptances of WriteBoundaries by type and expiry state; EndsSoon means within 30 days";
+        encode_gauge_family(
+            &mut encoder,
+            ("risk_acceptances", help),
+            ["type", "term"],
+            accepted,
+            |type_, expiry| [kind(type_), format!("{expiry:?}")],
+        )?;
+        let help = "WriteBoundaries by type and verdict";
+        encode_gauge_family(&mut encoder, ("boundaries", help), ["type", "verdict"], boundaries, |t, v| {
+            [kind(t), verdict(t.is_some(), label(v))]
+        })
+    }
+}
+
+fn label(verdict: Option<impl fmt::Debug>) -> String {
+    verdict.map_or_else(|| "None".into(), |v| format!("{v:?}"))
+}

@@ -1,0 +1,73 @@
+//! The running shards and their health.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Instant,
+};
+
+use parking_lot::Mutex;
+
+use super::{shard::Shard, state::watch_health::WatchState};
+
+/// The running shards, for health checks and metrics.
+#[derive(Debug)]
+pub(super) struct Shards {
+    /// The number of shards after start-up.
+    expected: usize,
+    running: Mutex<Vec<Weak<Shard>>>,
+}
+
+impl Shards {
+    pub(super) fn new(expected: usize) -> Self {
+        Self { expected, running: Mutex::default() }
+    }
+
+    pub(super) fn add(&self, shard: &Arc<Shard>) {
+        self.running.lock().push(Arc::downgrade(shard));
+    }
+
+    pub(super) fn all(&self) -> Vec<Arc<Shard>> {
+        self.running.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// One message for each watch that has stopped responding.
+    pub(super) fn stalled_watches(&self) -> Vec<String> {
+        let now = Instant::now();
+        let messages_for = |shard: Arc<Shard>| {
+            let limit = shard.settings.watch_timeout + shard.settings.watch_grace;
+            let stalled_watches = shard.watch_health.stalled(now, limit).into_iter();
+            stalled_watches
+                .map(|(kind, silence)| {
+                    format!(
+                        "the watch of {kind}{} had no response for {} s",
+                        scope(&shard),
+                        silence.as_secs()
+                    )
+                })
+                .collect::<Vec<_>>()
+        };
+        self.all().into_iter().flat_map(messages_for).collect()
+    }
+
+    /// One message for each start-up step that is not complete. Empty when the operator is ready.
+    pub(super) fn starting(&self) -> Vec<String> {
+        let messages_for = |shard: Arc<Shard>| {
+            let watches = [
+                ("fencedlocks", &shard.watches.locks),
+                ("writeboundaries", &shard.watches.boundaries),
+                ("leases", &shard.watches.leases),
+            ];
+            let starting = watches.iter().filter(|(_, state)| *state.borrow() == WatchState::Starting);
+            starting
+                .map(|(kind, _)| format!("still listing {kind}{} for the first time", scope(&shard)))
+                .collect::<Vec<_>>()
+        };
+        let all = self.all();
+        let missing = (all.len() < self.expected).then(|| "starting".to_owned());
+        missing.into_iter().chain(all.into_iter().flat_map(messages_for)).collect()
+    }
+}
+
+fn scope(shard: &Shard) -> String {
+    shard.namespace.as_ref().map_or_else(String::new, |namespace| format!(" in namespace {namespace:?}"))
+}
