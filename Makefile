@@ -2,17 +2,29 @@
 SHELL := bash
 .DEFAULT_GOAL := help
 CARGO ?= cargo
-# The cluster tests wait as much as they compute: more of them at once than there are cores, and not so many that they wait for each other.
+# The server tests wait as much as they compute, so more of them run at once than there are cores.
 CLUSTER_TEST_THREADS ?= 6
 
 .PHONY: help
 help: ## list the commands
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
-SUITES := lint test-fast test-scripts test-alerts test-postgres test-mysql test-redis test-clients test-cluster test-controllers test-demo test-campaign e2e
-SLOW_SUITES := test-features test-api test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
+# `make test` runs these four groups. Hosted CI can run each on a machine of its own: `.ci/run GROUP`.
+GROUP_code := test-fast test-scripts test-alerts lint test-api test-features
+GROUP_databases := test-postgres test-mysql test-redis test-clients
+GROUP_cluster := test-cluster
+GROUP_system := test-controllers test-demo test-campaign e2e
+SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
+# These only compute, so they use the CPU time that the others spend waiting.
+BACKGROUND_SUITES := lint test-api test-features
+RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) $(filter-out $(BACKGROUND_SUITES),$(SUITES))
+SLOW_SUITES := test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
+# Runs the tests of a server suite that TESTS selects, and prints the duration of each. That option is unstable, so the test binary, and
+# not the compiler, gets RUSTC_BOOTSTRAP. usage: $(call SERVER_TESTS,SUITE,THREADS)
+SERVER_TESTS = $(CARGO) test --locked --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP=1'" --test $(1) -- \
+  -Zunstable-options --report-time --test-threads=$(2) $(TESTS)
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 
@@ -27,7 +39,15 @@ demo: ## audit the examples, then fence stalled workers on a real control plane;
 
 .PHONY: test
 test: ## run every suite that CI runs, and print a table of results
-	@E2E_IMAGE=debug hack/run-suites.sh $(SUITES)
+	@E2E_IMAGE=debug hack/run-suites.sh $(RUN_ORDER)
+
+.PHONY: test-group
+test-group: ## run one group of those suites: GROUP=code, databases, cluster or system
+	@E2E_IMAGE=debug hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be code, databases, cluster or system))
+
+.PHONY: check
+check: ## run formatting, clippy, the unit tests and one part's server tests: PART=postgres; without PART, list the parts
+	@hack/check.sh '$(PART)' $(SUITES)
 
 .PHONY: test-fast
 test-fast: ## run the tests that need only Rust
@@ -47,7 +67,7 @@ test-postgres: ## test on real PostgreSQL servers
 	@hack/deps.sh $@
 	@hack/build-clients.sh python
 	@hack/postgres/binaries.sh newest > /dev/null
-	$(CARGO) test --locked --test postgres
+	$(call SERVER_TESTS,postgres,6)
 
 .PHONY: test-postgres-all
 test-postgres-all: ## test on every supported major version of PostgreSQL
@@ -59,7 +79,7 @@ test-postgres-all: ## test on every supported major version of PostgreSQL
 .PHONY: test-mysql
 test-mysql: ## test on real MariaDB servers
 	@hack/deps.sh $@
-	$(CARGO) test --locked --test mysql -- --test-threads=4
+	$(call SERVER_TESTS,mysql,4)
 
 .PHONY: test-mysql-all
 test-mysql-all: ## test the guard and the worker libraries on MySQL 8.4 and 9.6
@@ -71,7 +91,7 @@ test-mysql-all: ## test the guard and the worker libraries on MySQL 8.4 and 9.6
 test-redis: ## test on real Redis servers
 	@hack/deps.sh $@
 	@hack/build-clients.sh redis
-	$(CARGO) test --locked --test redis
+	$(call SERVER_TESTS,redis,2)
 
 .PHONY: test-redis-all
 test-redis-all: ## run the Redis suite on Valkey
@@ -95,13 +115,13 @@ test-cluster: ## test on a real control plane
 	@hack/deps.sh $@
 	@hack/build-tools.sh > /dev/null
 	@hack/build-clients.sh python java go lock-services python-library java-library drivers
-	$(CARGO) test --locked --test cluster -- --test-threads=$(CLUSTER_TEST_THREADS)
+	$(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS))
 
 .PHONY: test-controllers
 test-controllers: ## test the guards with kube-controller-manager
 	@hack/deps.sh $@
 	@hack/build-tools.sh --with-controller-manager > /dev/null
-	$(CARGO) test --locked --test cluster -- --ignored
+	$(call SERVER_TESTS,cluster,2) --ignored
 
 .PHONY: test-demo
 test-demo: ## check the demo's output and clean-up
@@ -122,8 +142,8 @@ test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
 	@hack/test-oldest.sh
 
 .PHONY: test-all
-test-all: ## run every suite, including those that CI leaves out; takes hours
-	@hack/run-suites.sh $(SUITES) $(SLOW_SUITES)
+test-all: ## run every suite, including those that CI leaves out; takes hours, and resumes after a failure or an interruption
+	@hack/run-suites.sh --resume $(RUN_ORDER) $(SLOW_SUITES)
 
 .PHONY: e2e
 e2e: ## test the image and the chart with real pods; needs root, or a disposable cluster in E2E_CONTEXT

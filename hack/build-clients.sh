@@ -119,14 +119,14 @@ build_go_leader() {
 # usage: provide NAME DIRECTORY BUILD_FUNCTION
 provide() {
   {
-    # A concurrent call would delete the unfinished directory.
+    # A concurrent call would delete the unfinished directory, and Maven's local repository is not safe for concurrent downloads.
     flock 9
     if ! made "$2"; then
       "$3" 9>&-
       touch "$2/complete"
     fi
     ln -sfn "../${2##*/}" ".cache/clients/$1"
-  } 9> ".cache/clients/$1.lock"
+  } 9> .cache/clients/lock
 }
 
 mkdir -p .cache/clients

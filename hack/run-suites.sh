@@ -1,11 +1,29 @@
 #!/usr/bin/env bash
-# Runs each make target that this machine can run, even after a failure, and ends with a table of results. Fails if a suite failed, or,
-# with CI set, if a suite could not run.
+# Runs each make target that this machine can run, even after a failure, and ends with the output of each failed test and a table of
+# results. Fails if a suite failed, or, with CI set, if a suite could not run. The logs stay in target/suites.
 #
-# usage: hack/run-suites.sh TARGET…
+# usage: hack/run-suites.sh [--resume] [--background=TARGET]… TARGET…
+#   --resume       leaves out the suites that passed on exactly these sources, in an earlier run with this option that did not end green
+#   --background   runs this suite beside the others, with the CPU time that they leave unused
 set -euo pipefail
 cd "$(dirname "$0")/.."
-trap 'exit 130' INT
+
+target=${CARGO_TARGET_DIR:-target}
+logs=$target/suites passed_before='' foreground=() background=()
+
+# Identifies the sources: the commit, the uncommitted changes, and the new files.
+sources_id() {
+  { git rev-parse HEAD && git diff HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum; } | sha256sum | cut -c1-16
+}
+
+for argument in "$@"; do
+  case $argument in
+    --resume) passed_before=$logs/passed-$(sources_id) ;;
+    --background=*) background+=("${argument#*=}") ;;
+    *) foreground+=("$argument") ;;
+  esac
+done
+suites=("${background[@]}" "${foreground[@]}")
 
 # Prints why a suite cannot run here, or nothing.
 obstacle() {
@@ -18,30 +36,60 @@ obstacle() {
   esac
 }
 
-table=''
-add_row() { table+=$(printf '\n%-22s %-14s %s' "$@"); }
-add_row SUITE RESULT DETAILS
-
-# Whatever is still missing afterwards appears in the table.
-hack/deps.sh "$@" || true
-
-passed=0 failed=0 not_run=0
-for suite in "$@"; do
+# Runs a suite, and writes its log and its row of the table. usage: run SUITE [COMMAND_PREFIX…]
+run() {
+  local suite=$1 reason result=FAILED started=$SECONDS
+  if [ -n "$passed_before" ] && [ -e "$passed_before/$suite" ]; then
+    echo "$(< "$passed_before/$suite"), in an earlier run" > "$logs/$suite.result"
+    return
+  fi
   reason=$(obstacle "$suite")
   if [ -n "$reason" ]; then
-    not_run=$((not_run + 1))
-    add_row "$suite" 'COULD NOT RUN' "$reason"
-    continue
+    echo "COULD NOT RUN|$reason" > "$logs/$suite.result"
+    return
   fi
   printf '\n=== make %s\n' "$suite"
-  SECONDS=0
-  if make --no-print-directory "$suite"; then result=passed passed=$((passed + 1)); else result=FAILED failed=$((failed + 1)); fi
-  add_row "$suite" "$result" "$((SECONDS / 60)) min $((SECONDS % 60)) s"
+  if "${@:2}" make --no-print-directory "$suite" 2>&1 | tee "$logs/$suite.log"; then result=passed; fi
+  echo "$result|$(((SECONDS - started) / 60)) min $(((SECONDS - started) % 60)) s" > "$logs/$suite.result"
+  if [ -n "$passed_before" ] && [ $result = passed ]; then cp "$logs/$suite.result" "$passed_before/$suite"; fi
+}
+
+mkdir -p "$logs" ${passed_before:+"$passed_before"}
+for suite in "${suites[@]}"; do rm -f "$logs/$suite".{log,result}; done
+# Whatever is still missing afterwards appears in the table.
+hack/deps.sh "${suites[@]}" || true
+
+# Job control gives the background suites a process group, because they would ignore Ctrl-C. They have their own build directory, because
+# cargo locks it.
+set -m
+for suite in "${background[@]}"; do
+  run "$suite" nice -n 19 env CARGO_TARGET_DIR="$target/background"
+done < /dev/null > /dev/null &
+background_group=$!
+set +m
+trap 'kill -- "-$background_group" 2> /dev/null; exit 130' INT TERM
+
+for suite in "${foreground[@]}"; do run "$suite"; done
+[ ${#background[@]} = 0 ] || printf '\n=== waiting for %s; their logs are in %s\n' "${background[*]}" "$logs"
+wait "$background_group"
+
+table=$(printf '%-24s %-14s %s' SUITE RESULT DETAILS)
+passed=0 failed=0 not_run=0
+for suite in "${suites[@]}"; do
+  IFS='|' read -r result details < "$logs/$suite.result"
+  case $result in
+    passed) passed=$((passed + 1)) ;;
+    FAILED) failed=$((failed + 1)) && awk -v suite="$suite" -f hack/failures.awk "$logs/$suite.log" ;;
+    *) not_run=$((not_run + 1)) ;;
+  esac
+  [[ " ${background[*]} " != *" $suite "* ]] || details+=', in the background'
+  table+=$(printf '\n%-24s %-14s %s' "$suite" "$result" "$details")
 done
 
-printf '%s\n\nsuites: %d passed, %d failed, %d skipped\n' "$table" "$passed" "$failed" "$not_run"
+printf '\n%s\n\nsuites: %d passed, %d failed, %d skipped, in %d min\n' "$table" "$passed" "$failed" "$not_run" $((SECONDS / 60))
 if [ "$not_run" != 0 ] && [ -n "${CI:-}" ]; then
   echo "CI is set, so every suite must run." >&2
   exit 1
 fi
-[ "$failed" = 0 ]
+[ "$failed" = 0 ] || exit 1
+[ -z "$passed_before" ] || rm -r "$passed_before"

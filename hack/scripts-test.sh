@@ -22,7 +22,7 @@ new_machine() {
   stand_in bin/cargo true
   stand_in bin/cc true
   type -P bash basename cat chmod cp dirname env find flock grep ln make mkdir mktemp mv realpath rm sed sha256sum sort tail timeout \
-    touch tr uname xargs echo | xargs ln -s -t bin
+    touch tr uname xargs echo awk cut git nice tee | xargs ln -s -t bin
 }
 
 # usage: control_plane DIRECTORY KUBERNETES_VERSION ORIGIN
@@ -57,6 +57,40 @@ printf 'good: ; @:\nbad: ; @exit 1\n' > Makefile
 check "a failure does not stop later suites" 1 'bad +FAILED .*good +passed .*1 passed, 1 failed' 'hack/run-suites.sh bad good'
 check "a suite that cannot run is listed" 0 'lint +COULD NOT RUN +missing: Go .*shellcheck' 'hack/run-suites.sh good lint'
 check "CI must run every suite" 1 'every suite must run' 'CI=1 hack/run-suites.sh good lint'
+check "a background suite counts" 1 'bad failed: the end of its log.*rerun: make bad .*bad +FAILED .*in the background' \
+  'hack/run-suites.sh --background=bad good'
+
+cat > rust.log << 'LOG'
+failures:
+
+---- guard::refuses stdout ----
+left: 1
+
+failures:
+    guard::refuses
+error: test failed, to rerun pass `--test redis`
+LOG
+cat > pytest.log << 'LOG'
+======= FAILURES =======
+___ test_take[go] ___
+E assert 1 == 2
+======= short test summary info =======
+FAILED tests/clients/test_keys.py::test_take[go]
+LOG
+printf 'rust pytest: ; @cat $@.log; exit 1\nonce: ; @echo run >> .git/runs\nlate: ; @test -e .git/fixed\n' >> Makefile
+check "a failed test is repeated with its command" 1 \
+  'rust failed: guard::refuses left: 1 +rerun: cargo test --test redis -- --include-ignored --exact guard::refuses .*SUITE' 'hack/run-suites.sh rust'
+check "so is one of pytest" 1 "pytest failed: test_take.go. E assert 1 == 2 +rerun: hack/clients-test.sh -k 'test_take.go.' .*SUITE" \
+  'hack/run-suites.sh pytest'
+
+git init --quiet
+printf 'bin\ncharts\nhack\ntarget\n' > .gitignore
+git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message test
+resume='hack/run-suites.sh --resume once late'
+check "a resumable run fails" 1 '1 passed, 1 failed' "$resume"
+check "it resumes after the suites that passed" 1 'once +passed .*in an earlier run' "$resume"
+check "changed sources are tested again" 0 '^run run$' "touch new; $resume > /dev/null 2>&1; cat .git/runs"
+check "a green run starts anew" 0 '^run run run$' "touch .git/fixed; { $resume && $resume; } > /dev/null; cat .git/runs"
 
 print_versions='&& eval "$settings" && for binary in "$FENCEDLOCK_TOOLS"/*; do "$binary"; done'
 demo="settings=\$(hack/build-tools.sh --for-demo) $print_versions"

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# `make check`: formatting, clippy, the unit tests, and the server tests of one part. Ends by saying what it left out.
+#
+# usage: hack/check.sh PART SUITE…      the suites are those of `make test`
+set -euo pipefail
+cd "$(dirname "$0")/.."
+part=$1
+shift
+
+# `suite` is the make target with the part's tests. `filters` selects some of them.
+case $part in
+  audit) suite='' filters='' ;;
+  operator) suite=test-cluster filters='epochs:: boundaries:: faults::' ;;
+  objects) suite=test-cluster filters='objects::backend:: objects::evidence::' ;;
+  service-account) suite=test-cluster filters='service_account::handover:: service_account::proof::' ;;
+  chart) suite=test-cluster filters='chart:: render::' ;;
+  postgres) suite=test-postgres filters='--skip servers:: --skip ledger:: --skip conditional:: --skip fleet::' ;;
+  mysql | redis | clients) suite=test-$part filters='' ;;
+  *)
+    echo "usage: make check PART=audit|operator|objects|service-account|chart|postgres|mysql|redis|clients" >&2
+    exit 2
+    ;;
+esac
+
+cargo=${CARGO:-cargo}
+"$cargo" fmt --check
+"$cargo" clippy --locked --all-targets -- --deny warnings
+"$cargo" test --locked --lib --test cli --test layout
+[ -z "$suite" ] || make --no-print-directory "$suite" TESTS="$filters"
+
+printf '\ncheck: passed in %d min %d s. It left out:\n' $((SECONDS / 60)) $((SECONDS % 60))
+for other in "$@"; do
+  case $other in
+    lint) echo "  lint: rustdoc, licences, spelling, and the other languages" ;;
+    test-fast) echo "  test-fast: the doctests, the models, and the other integration tests" ;;
+    "$suite") [ -z "$filters" ] || echo "  $suite: the tests that are not selected by: $filters" ;;
+    *) echo "  $other" ;;
+  esac
+done
