@@ -296,15 +296,19 @@ async fn replicas_that_disagree_about_a_failure_do_not_fight() {
     })
     .await;
     let version = || async { lab.locks().get("a").await.unwrap().resource_version() };
-    let before = version().await;
-    // Both keep reconciling without changing the message.
-    let target_counts = (first.reconciles_of(&lab, "a") + 2, second.reconciles_of(&lab, "a") + 2);
-    eventually("two more reconciles by each replica", async || {
-        first.reconciles_of(&lab, "a") >= target_counts.0
-            && second.reconciles_of(&lab, "a") >= target_counts.1
+    // The second replica still copies the results of the boundary's first examinations into the status. After
+    // that, both keep reconciling without a write. In a fight, each reconcile would write.
+    eventually("two reconciles by each replica without a write", async || {
+        let before = version().await;
+        let target_counts = (first.reconciles_of(&lab, "a") + 2, second.reconciles_of(&lab, "a") + 2);
+        eventually("two more reconciles by each replica", async || {
+            first.reconciles_of(&lab, "a") >= target_counts.0
+                && second.reconciles_of(&lab, "a") >= target_counts.1
+        })
+        .await;
+        version().await == before
     })
     .await;
-    assert_eq!(version().await, before);
 }
 
 /// If the holder changes while its grant is Pending, the grant is abandoned and its epoch stays consumed.
