@@ -12,7 +12,7 @@ use crate::support::{self as pg, Db, activate, examine, is_proven, sqlstate, tex
 use fencedlock::{
     api::{GuardMode, WriteBoundary},
     boundary::{
-        Activation, Backend, ExamineRequest, MovedBy,
+        Activation, Backend, ExamineError, ExamineRequest, MovedBy,
         postgres::{BoundaryRef, ConnectionSource, Postgres, trigger},
     },
     ledger::{
@@ -179,18 +179,19 @@ async fn a_manually_installed_guard_keeps_working() {
     }
 }
 
-/// That version's guard cannot record whether the application uses an exempt role, so it is examined only if
-/// no role is exempt.
+/// Those guards admit an owner whose snapshot is older than its epoch.
 #[tokio::test]
-async fn a_manual_guard_of_76ee653_is_examined_unless_roles_are_exempt() {
-    let stored = versions().into_iter().find(|stored| stored.version == "76ee653").unwrap();
-    let (db, mut guard) = (stored.database(&[]).await, Guard::load(&stored, "stock-db"));
-    let error = guard.backend(&db, "looker").examine(&ExamineRequest::default()).await.unwrap_err();
-    assert!(error.to_string().contains("guard print"), "{error}");
-    guard.declared.spec.postgres.as_mut().unwrap().exempt_roles.clear();
-    let mut examined = examine(&guard.backend(&db, "looker")).await;
-    examined.bypasses.retain(|bypass| !bypass.text.contains(&db.operator));
-    assert!(is_proven(&examined) && examined.notes[0].contains("guard print"), "{examined:#?}");
+async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
+    for stored in versions() {
+        let db = stored.database(&[]).await;
+        let backend = Guard::load(&stored, "stock-db").backend(&db, "looker");
+        let cause = match backend.report(&ExamineRequest::default()).await {
+            Err(ExamineError::VoidsProof(cause)) => cause.to_string(),
+            Ok(report) if report.voids_proof => report.examination.unfinished.unwrap(),
+            other => panic!("{}: {other:#?}", stored.version),
+        };
+        assert!(cause.contains("snapshot is older") && cause.contains("guard print"), "{cause}");
+    }
 }
 
 /// At first the operator may not upgrade the guard, as after a manual installation.

@@ -348,9 +348,8 @@ impl InstalledGuard {
         self.tables.iter().any(GuardedTable::needs_trigger)
     }
 
-    /// Whether an earlier version's script installed the guard, and it can be examined without an upgrade.
-    /// Its `take` function would not count every refusal.
-    pub(crate) fn is_usable_earlier_version(&self, template: &GuardTemplate) -> bool {
+    /// Whether an earlier version's script installed the declared guard for a Lease.
+    pub(crate) fn is_earlier_manual_guard(&self, template: &GuardTemplate) -> bool {
         let is_earlier = |record: &FenceRecord| {
             record.generation == MANUAL_GENERATION && !record.records_roles && !record.takes.are_enabled
         };
@@ -358,7 +357,6 @@ impl InstalledGuard {
             && template.epochs == Epochs::Operator
             && self.mode(template) == Some(template.mode)
             && !self.lacks_trigger()
-            && (template.mode == GuardMode::Observe || self.locks_writers(template) && self.has_canary)
     }
 
     /// Fails if a declared table is missing.

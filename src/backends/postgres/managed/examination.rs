@@ -205,21 +205,26 @@ impl Postgres {
         session: &mut Session,
         template: &GuardTemplate,
         installed: &guard::InstalledGuard,
-    ) -> Result<Option<GuardTemplate>, BackendError> {
+    ) -> Result<Option<GuardTemplate>, ExamineError> {
         let refusal = match self.install(session, template).await {
             Err(refusal @ BackendError::Refused(_)) => refusal,
-            result => return result.map(|()| None),
+            result => return Ok(result.map(|()| None)?),
         };
         let previous = template.previous_version();
         let is_previous_complete = !guard::read(session.reader(), &previous)
             .await?
             .differences(&previous, &self.declaration)
             .is_incomplete;
-        // The versions before it cannot detect whether the application uses an exempt role.
-        let is_usable = is_previous_complete
-            || installed.is_usable_earlier_version(template)
-                && (self.mode == GuardMode::Observe || self.spec.exempt_roles.is_empty());
-        if is_usable { Ok(Some(previous)) } else { Err(refusal) }
+        if !is_previous_complete && !installed.is_earlier_manual_guard(template) {
+            return Err(refusal.into());
+        }
+        if self.mode == GuardMode::Enforce && !template.has_keys() {
+            return Err(ExamineError::VoidsProof(BackendError::Refused(format!(
+                "the guard is from an earlier version, which admits an owner whose snapshot is older than its \
+                 epoch, and {refusal}"
+            ))));
+        }
+        Ok(Some(previous))
     }
 
     /// Adds the server's identity, durability and limits to `examination`, and tells the poller what was examined.
@@ -366,8 +371,11 @@ impl Postgres {
 
 /// Says what an earlier version's guard lacks, and how to upgrade it.
 fn earlier_version_note(template: &GuardTemplate) -> String {
-    let snapshots =
-        if template.has_keys() { "" } else { " and admits an owner whose snapshot is older than its epoch" };
+    let snapshots = if template.has_keys() {
+        ""
+    } else {
+        " and does not count writes from a snapshot older than their epoch"
+    };
     format!(
         "the guard is from an earlier version, which records no time of the last claim{snapshots}: apply the output \
          of `fencedlock guard print{}` again",
