@@ -18,7 +18,6 @@ mod timeline;
 
 pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
-pub use drill::write as write_drill;
 pub(crate) use drill::write_full as write_full_drill;
 pub use filter::Filter;
 pub use locks::write;
@@ -30,3 +29,4 @@ mod tests;
 // Names from earlier releases.
 #[doc(hidden)]
 pub use self::{PageMode as Shape, content_security_policy as policy};
+pub use drill::write as write_drill;
