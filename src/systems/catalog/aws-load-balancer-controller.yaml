@@ -19,6 +19,8 @@ controllers:
   images: [aws-load-balancer-controller, aws-alb-ingress-controller]
   lease: aws-load-balancer-controller-leader
   effects: changes load balancers, their targets and security groups through the AWS API
+  # Also read, for version 1: https://github.com/kubernetes-sigs/aws-load-balancer-controller/blob/13b731a5ee5835560ddfcd2a51a6a9a1d15655cb/internal/alb/tg/targets.go
+  # https://github.com/kubernetes-sigs/aws-load-balancer-controller/blob/060e1d5d010792e9a66c034f81961029a55a83d0/internal/alb/sg/security_group.go
   read: https://github.com/kubernetes-sigs/aws-load-balancer-controller/tree/225f44568848eb25f13e304a5f1cc68c0cd9415d/pkg
 charts:
   aws-load-balancer-controller: [{image: aws-load-balancer-controller}]

@@ -48,7 +48,14 @@ controllers:
   - acs/cloud-controller-manager-amd64
   lease: [cloud-controller-manager, ccm]
   effects: changes load balancers and routes through the cloud provider's API
-  notes: [Only the shared framework was read.]
+  notes:
+  - Effects differ by cloud. The managers of DigitalOcean and KubeVirt change no routes, and that of AWS can also tag instances.
+  - KubeVirt's load balancers are Services in the infrastructure cluster.
+  - Only the shared framework and parts of the managers of AWS, DigitalOcean, KubeVirt and vSphere were read.
+  # Also read: https://github.com/kubernetes/cloud-provider-aws/blob/0330b613f714098c71f5ace6caa984fdb715532d/pkg/controllers/tagging/tagging_controller.go
+  # https://github.com/digitalocean/digitalocean-cloud-controller-manager/blob/0532ed79d7e691bd122fbbc7e6fda84c6175dadb/cloud-controller-manager/do/cloud.go
+  # https://github.com/kubevirt/cloud-provider-kubevirt/blob/0d189732e83f135698ddbc8a9d0389131a4bc936/pkg/provider/cloud.go
+  # https://github.com/kubernetes/cloud-provider-vsphere/blob/021a8465a3d06b88ea84ec9ce1666a915bbf9c02/pkg/cloudprovider/vsphere/cloud.go
   read: https://github.com/kubernetes/cloud-provider/tree/46666112f47d004d76fb91406104f94e6a504b2f/controllers
 charts:
   aws-cloud-controller-manager: [{image: aws-cloud-controller-manager}]
