@@ -74,7 +74,8 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
     let can_refuse = result.type_.is_none_or(|type_| type_.kind().can_refuse);
     let is_conditional = boundary.is_some_and(|boundary| boundary.spec.is_conditional());
     let observes = boundary.is_some_and(|boundary| boundary.spec.observes());
-    // Takes of keys may pass the floor's value before it has voided their claims.
+    // Workers can raise the fences of keys above the floor before the database has applied it. So only the
+    // applied floor shows that earlier claims are invalid.
     let is_keyed = boundary.is_some_and(|boundary| lock.is_keyed_at(&boundary.spec));
     let applied_floor = boundary.and_then(|boundary| Some(boundary.status.as_ref()?.keys?.applied_floor));
     let state = if !can_refuse {

@@ -145,7 +145,8 @@ impl RealDrill<'_> {
             return Err(format!("the second copy {} although it owns the lock", describe_exit(status)));
         }
         if let WorkerProcess { lease: None, process: Some(process) } = second {
-            // Otherwise a first copy that takes the fence again would cause refusals too: those of the second.
+            // Stop the second copy. If the first took the fence back, the second's refused writes would be
+            // mistaken for the first's.
             process.stop(GRACE_PERIOD).await.map_err(|error| error.to_string())?;
             result.second.iter_mut().for_each(|second| second.end = "ran until it was terminated".into());
         }

@@ -157,8 +157,8 @@ pub(crate) async fn request<E: From<AdminError>>(
     Err(handle.too_many_conflicts().into())
 }
 
-/// Reads every record of the lock's epochs, and plans the recovery. Reuses the fences of `previous` if no
-/// epoch was issued since, or if the databases issue them: those continue above their own last epoch.
+/// Reads every record of the lock's epochs, and plans the recovery. Reuses the fences of `previous` if no epoch
+/// was issued since, or if the databases issue the epochs: each continues above its own last one.
 async fn propose(
     handle: &LockHandle,
     options: RecoveryOptions,
@@ -206,7 +206,7 @@ async fn propose(
     })
     .map_err(|error| handle.error(error))?;
     if is_keyed {
-        // Each database counts for itself, so a lower fence is no sign of a restore.
+        // Each database issues its own epochs, so a lower fence is no evidence of a restore.
         plan.signs.clear();
     }
     Ok(RecoveryProposal { lock, reservation, fences, plan, method })

@@ -155,8 +155,8 @@ pub(crate) async fn newest_fence(handle: &LockHandle, lock: &FencedLock) -> Resu
         .ok_or_else(|| handle.error("there is nothing to revoke, because no worker has taken a fence"))
 }
 
-/// Returns the highest epoch that any database of the lock has issued. It is read now, because a floor below
-/// one that a database has already applied would void nothing.
+/// Returns the highest epoch that any database of the lock has issued. It is read now, because a new floor
+/// invalidates no claim if it is below the floor that a database has already applied.
 pub(crate) async fn highest_epoch(handle: &LockHandle, lock: &FencedLock) -> Result<Option<Epoch>> {
     let examined = examine(handle, lock).await?;
     let fences = examined.into_iter().filter_map(|examined| Some(examined.found?.status?.fence?.epoch));

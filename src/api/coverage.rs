@@ -61,7 +61,8 @@ impl Coverage {
         matches!((&self.awaiting_proof, &self.uncovered), (Some(awaiting), Some(all)) if awaiting.count == all.count)
     }
 
-    /// Whether `next` differs only in how many of the other locks are proven, and still awaits more than it can list.
+    /// Whether `next` differs only in how many of the other locks are proven, and still has more targets
+    /// awaiting a proof than `awaiting_proof` can list.
     pub(crate) fn only_progresses_to(&self, next: &Self) -> bool {
         let rest = |coverage: &Self| Self {
             guarded_by_other_locks: None,

@@ -144,7 +144,7 @@ impl FencedLockSpec {
     }
 
     /// The kind of token that these boundaries compare, or `None` for a Lease. Epochs from the database are
-    /// ordered, but a conditional update issues none and gets the lock service's token.
+    /// ordered, but a conditional update issues no epochs, so it compares the lock service's token.
     pub(crate) fn compared_token<'a>(
         &self,
         mut boundaries: impl Iterator<Item = &'a WriteBoundarySpec>,

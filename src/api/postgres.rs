@@ -103,7 +103,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// The value of an absent field. The released types have no `Option` for it.
+    /// The placeholder for an absent `connection` field, whose released type is not an `Option`.
     pub(super) const fn unset() -> Self {
         Self { secret_key_ref: SecretKeyRef { name: String::new(), key: String::new() } }
     }

@@ -46,7 +46,7 @@ pub struct GrantInput<'a> {
     pub revoked: Option<&'a RevocationStatus>,
     /// The Lease.
     pub lease: &'a LeaseRead,
-    /// The older lock on the same Lease, if there is one: only that one is granted epochs.
+    /// The name of an older lock on the same Lease, if there is one. Only the oldest lock is granted epochs.
     pub shared_with: Option<&'a str>,
     /// The uid of the holder's pod, if exactly one pod matches.
     pub pod_uid: Option<&'a str>,
@@ -54,7 +54,8 @@ pub struct GrantInput<'a> {
     pub floor: EpochFloor,
     /// The reservation, or why it could not be read. `Ok(None)` when there is none.
     pub reservation: &'a Result<Option<Reservation>, ReservationError>,
-    /// The highest epoch that this process saw for the lock.
+    /// The highest epoch of the lock that this operator process has in memory. It reveals a status that was
+    /// rolled back.
     pub remembered: Option<Epoch>,
     /// Fences behind trusted guards.
     pub fences: &'a [TrustedFence],
@@ -138,8 +139,9 @@ impl GrantDecision {
             || self.rolled_back
     }
 
-    /// Mints one more epoch, so that one is free to close fences without a holder (docs/design.md, Grants). A
-    /// grant, which must be pending, moves to the new epoch. Changes nothing if no epoch can be minted.
+    /// Mints an extra epoch, so that an unused one is available to close the fences: to move them to an epoch
+    /// without a holder (docs/design.md, Grants). A grant, which must be pending, moves to the new epoch.
+    /// Changes nothing if no epoch can be minted.
     ///
     /// Like a revocation, this does not wait for a fence that is unreadable or implausible, which would leave
     /// the other boundaries open to the former owner.
@@ -226,7 +228,7 @@ fn continues(input: &GrantInput<'_>, record: TermRecord<'_>, lease: &LeaseView) 
     Some(term::step(Some(record), holder, lease, input.pod_uid) == TermChange::Continues)
 }
 
-/// Whether a term was seen to end; `None` when a later one began, whose epoch fences it as well.
+/// Whether the recorded term was observed to end. `None` if a later term began, whose epoch also fences it.
 fn term_has_ended(input: &GrantInput<'_>, record: TermRecord<'_>) -> Option<bool> {
     let LeaseRead::Found(lease) = input.lease else { return Some(false) };
     match continues(input, record, lease) {

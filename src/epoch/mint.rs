@@ -113,7 +113,7 @@ pub struct EpochSources<'a> {
     pub floor: EpochFloor,
     /// The reservation, `None` when there is none yet.
     pub reservation: Option<&'a Reservation>,
-    /// The highest epoch that this process ever saw for the lock.
+    /// The highest epoch of the lock that this operator process has in memory.
     pub remembered: Option<Epoch>,
     /// The fences behind trusted guards.
     pub fences: &'a [TrustedFence],

@@ -109,7 +109,7 @@ pub(crate) fn term_end(
     let Some(lease) = lease.filter(|lease| !last.is_of(lease)) else { return now.clone() };
     let takeover = || {
         let acquired = lease.acquire_time.filter(|_| lease.holder != Ok(None))?;
-        // Some clients keep their predecessor's time.
+        // Some clients keep the previous holder's `acquireTime` when they take over.
         let is_own = last.term.acquire_time.is_some_and(|earlier| earlier < acquired);
         acquired.min(now.0).checked_add(CLOCK_MARGIN).ok().filter(|_| is_own)
     };
@@ -151,7 +151,7 @@ pub fn prune_restarted(
     pod: &PodView,
     containers: &[String],
 ) -> Vec<RecentOwner> {
-    // A full list stays full.
+    // A full list must stay full, because that is the only evidence that older pods were evicted from it.
     let has_restarted = |owner: &RecentOwner| {
         owner.pod_uid == pod.uid
             && recent.len() < MAX_RECENT

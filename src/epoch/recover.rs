@@ -26,7 +26,7 @@ pub struct BoundaryFence {
     pub name: String,
     /// The fence's epoch and holder, if there is a fence.
     pub fence: Option<(Epoch, String)>,
-    /// Whether the boundary can have a fence.
+    /// Whether the boundary is expected to have a fence, so that a missing one is evidence of a restore.
     pub has_fence: bool,
 }
 

@@ -219,7 +219,7 @@ fn reacquired(transitions: Option<i32>, acquire_time: Option<Timestamp>, now: &L
     now.transitions.unwrap_or(0) > transitions.unwrap_or(0) && now.acquire_time != acquire_time
 }
 
-/// Whether an uncached read of a Lease is older than the record of it: only a restore does that.
+/// Whether an uncached read of a Lease is older than the recorded term. Only a restore can cause that.
 ///
 /// Resource versions are compared as numbers (Kubernetes has defined their order since 1.35). Returns false
 /// if either is not numeric.

@@ -40,7 +40,7 @@ pub enum ExaminationResult {
 pub struct ExaminedBoundary {
     /// The boundary's name.
     pub name: String,
-    /// The boundary after the drill, or `None` if the lock lists it but it does not exist.
+    /// The WriteBoundary as read after the drill, or `None` if the lock lists it but it does not exist.
     pub found: Option<WriteBoundary>,
     /// The outcome of the request. Ignored if [`skip_reason`] returns a reason to skip the boundary.
     pub answer: ExaminationResult,

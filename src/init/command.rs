@@ -29,7 +29,8 @@ pub(super) fn plan(
         )));
     }
     let lock = Lock::new(choices, &id.namespace, existing.unwrap_or(&id.name), None)?;
-    // Not the lock's own name, which the workload's existing RBAC and Secrets often have.
+    // The suffix avoids a clash with the workload's existing RBAC objects and Secrets, which often have the
+    // lock's name.
     let own_name = format!("{}-fencedlock", lock.name);
     let mut output = Output::default();
 

@@ -111,7 +111,7 @@ pub(super) fn plan(
     Ok(lines)
 }
 
-/// These names appear in a shell script and in a URL.
+/// Rejects names that are unsafe in the generated shell script or in a connection URL.
 fn check_names(secret: &str, role: &str, proposal: &Proposal, dialect: &Dialect) -> Result<(), InitError> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let problem = if !is_dns_subdomain(secret) {

@@ -1,6 +1,6 @@
 //! The reasons why `fencedlock init` cannot write its files yet.
 
-/// A flag that can also be asked for.
+/// A flag whose value `init` can prompt for if it is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flag {
     Class,

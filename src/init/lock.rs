@@ -1,4 +1,4 @@
-//! Renders and validates the FencedLock and its boundaries, and describes the way to mode Enforce.
+//! Renders and validates the FencedLock and its boundaries, and lists the steps that lead to mode Enforce.
 
 use super::{
     choices::Choices,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 const FILE: &str = "manifests/lock.yaml";
-/// Leaves room for the suffixes of related objects.
+/// The maximum length of a lock's name. It leaves room for the suffixes of related objects.
 const MAX_NAME: usize = 240;
 
 /// The lock to declare.

@@ -140,8 +140,8 @@ fn entrypoint(container: &Value, choices: &Choices) -> Result<Vec<String>, InitE
     Ok(words.iter().map(|word| word.replace('$', "$$")).collect())
 }
 
-/// Satisfies the restricted Pod Security level. With the worker's CPU and memory, it changes neither the pod's
-/// effective requests nor its QoS class.
+/// Builds the init container, which satisfies the restricted Pod Security level. It copies the worker's CPU and
+/// memory, so that the pod's effective requests and QoS class do not change.
 fn init_container(pod: &Value, worker: &Value, image: &str) -> Value {
     let resources = |kind: &str| -> Map<_, _> {
         let given = worker["resources"][kind].as_object().into_iter().flatten();

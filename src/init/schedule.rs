@@ -9,9 +9,9 @@ use crate::api::ShortDuration;
 
 const HOUR: u64 = 60;
 const DAY: u64 = 24 * HOUR;
-/// Leaves time to start a pod and to reach its first write, in minutes.
+/// The minimum margin in minutes, which leaves time to start a pod and to reach its first write.
 const MIN_MARGIN: u64 = 15;
-/// Dates and weekdays repeat after 28 years. The further years close the gap between two such cycles.
+/// Dates and weekdays repeat after 28 years. Five more years cover a gap between runs that spans two cycles.
 const DAYS_SEARCHED: usize = 33 * 366;
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -29,11 +29,11 @@ pub(super) fn expected_claim_interval(workload: &Value) -> Option<ShortDuration>
     let has_zone = prefixed.is_some() || spec["timeZone"].as_str().is_some_and(|zone| !zone.ends_with("UTC"));
     let daylight_saving = if has_zone { HOUR } else { 0 };
     let interval = ShortDuration::from_secs(60 * (gap + (gap / 4).max(MIN_MARGIN) + daylight_saving));
-    // The field has an upper limit.
+    // Parsing the text rejects an interval that is too long for the CRD field.
     interval.to_string().parse().ok()
 }
 
-/// In minutes.
+/// The longest time between two runs of a cron schedule, in minutes.
 fn longest_gap(schedule: &str) -> Option<u64> {
     if let Some(interval) = schedule.strip_prefix("@every ") {
         return Some(interval.trim().parse::<ShortDuration>().ok()?.get().as_secs().div_ceil(60));
@@ -55,7 +55,8 @@ fn longest_gap(schedule: &str) -> Option<u64> {
 
     let runs_on = |date: Date| {
         let (day, weekday) = (days.has(date.day()), weekdays.has(date.weekday().to_sunday_zero_offset()));
-        // If both are restricted, either is enough.
+        // As in cron: if both the day of the month and the weekday are restricted, a date needs to match only
+        // one.
         months.has(date.month())
             && if days.is_any || weekdays.is_any { day && weekday } else { day || weekday }
     };
@@ -80,7 +81,7 @@ struct Field {
 }
 
 impl Field {
-    /// `names` stand for the values from `min` on.
+    /// Parses one field. `names`, such as those of the months, stand for consecutive values starting at `min`.
     fn parse(text: &str, min: u64, max: u64, names: &[&str]) -> Option<Self> {
         let value = |text: &str| {
             (min..)

@@ -35,7 +35,7 @@ impl Proposal {
     }
 }
 
-/// Flags take precedence over the catalogue.
+/// Proposes the tables and roles. Flags take precedence over the database's catalogue.
 pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Result<Proposal, InitError> {
     let qualified = |text: &String| {
         let (schema, name) = match (text.split_once('.'), choices.database_type) {
@@ -117,7 +117,8 @@ fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, I
     }
 }
 
-/// Everything that the writer may write has to be guarded. Too many tables are listed by their schemas.
+/// The tables that the writer may write, all of which need a guard. If there are too many to list, returns a
+/// wildcard for each schema.
 fn writable_tables(catalogue: &Catalogue, writer: &Role) -> Result<BTreeSet<(String, String)>, InitError> {
     let writable: Vec<_> =
         catalogue.tables.iter().filter(|table| table.writers.contains(&writer.name)).collect();

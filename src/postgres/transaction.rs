@@ -205,7 +205,7 @@ async fn take(
     }
 }
 
-/// Calls a function of the guard in a transaction of its own, at the isolation level that a take requires.
+/// Calls a function of the guard in its own transaction, at the isolation level needed to take a fence.
 async fn call(
     db: &mut Client,
     statement: &str,

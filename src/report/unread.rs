@@ -12,7 +12,7 @@ use crate::{
     util::text::{plural, printable},
 };
 
-/// Whether the summary stands for a finding, so that it does not bury the others.
+/// Whether a finding appears only in the summary, so that many unread files do not hide the other findings.
 pub(super) fn is_summarized(found: &LocatedFinding) -> bool {
     found.finding.severity == Severity::Info && UnreadKind::of(found).is_some()
 }

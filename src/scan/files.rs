@@ -179,9 +179,9 @@ fn assemble(files: Vec<WrittenFile>, rendered: Vec<Rendered>) -> Project {
     project
 }
 
-/// Whether an item of a kustomization's file is reported beside the kustomization's output: a problem of the
-/// file's text, or a patch that was not applied. `is_applied` is false for a resource, whose own patches are
-/// those of a Flux Kustomization.
+/// Whether an item from one of a kustomization's files is reported in addition to the rendered output. That
+/// applies to a problem in the file's text, and to a patch that was not applied. `is_applied` is false for a
+/// resource file: any patches in it belong to a Flux Kustomization, and are not applied by rendering.
 fn remains_after_rendering(item: &AuditItem, is_applied: bool, is_built: bool) -> bool {
     let AuditItem::Wrong(found) = item else { return false };
     match UnreadKind::of(found) {

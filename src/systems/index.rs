@@ -249,7 +249,8 @@ impl SystemCatalog {
         let holds = |line: &&Vec<SignMatcher>| line.iter().all(|part| part.matches(view));
         let mut matched = ContainerMatch::default();
         for entry in entries.into_iter().map(|index| &self.entries[index]) {
-            // An image shows which application runs only if its entrypoint does, or if the command is known.
+            // An image identifies the application only if the container runs the image's entrypoint or a known
+            // command.
             let is_running = |line: &&Vec<SignMatcher>| {
                 !view.replaces_entrypoint
                     || matches!(entry.kind, EntryKind::Never)

@@ -45,7 +45,7 @@ impl UiServer {
         Self { authenticator, cache, on_login, evaluated: Mutex::default() }
     }
 
-    /// Computes the assessment for the first page. A failure recurs at the first request, which reports it.
+    /// Computes the assessment for the first page. Errors are ignored, because the first request reports them.
     pub(crate) async fn prepare(&self) {
         drop(self.assessment().await);
     }

@@ -43,7 +43,7 @@ pub(crate) fn start(
     spawn(command, group)
 }
 
-/// Starts a command that has no epoch. It must not mistake that of an enclosing `fencedlock run` for its own.
+/// Starts a command that has no epoch. It does not inherit the epoch of an enclosing `fencedlock run`.
 pub(crate) fn start_without_epoch(
     command: &[OsString],
     holder: &Holder,

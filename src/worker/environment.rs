@@ -21,7 +21,7 @@ pub(crate) struct WorkerEnvironment {
 }
 
 impl WorkerEnvironment {
-    /// `random` must be newly generated for each process.
+    /// Creates the credentials of a worker. `random` must be newly generated for each process.
     pub(crate) fn new(random: [u8; 32], lock: &FencedLock) -> Self {
         Self {
             password: Password::new(random),

@@ -70,7 +70,8 @@ pub(super) struct ClusterFacts {
 }
 
 impl ClusterFacts {
-    /// Also withdraws the verdicts of the boundaries in `items` whose guards are not in force.
+    /// Collects the facts, and withdraws the verdicts of the boundaries in `items` whose guards are not in
+    /// force.
     pub(super) fn reconcile(
         items: &mut [AuditItem],
         times: &HashMap<ObjectId, StatusTimes>,

@@ -20,12 +20,12 @@ use crate::{
 pub struct EvaluatedBoundary {
     /// The boundary's name.
     pub name: Box<str>,
-    /// The type, verdict and reason. `None` if the boundary is missing, belongs to another lock, or cannot be
-    /// parsed.
+    /// The result of evaluating the boundary: its type, its verdict and the verdict's reason. `None` if the
+    /// boundary is missing, belongs to another lock, or cannot be parsed.
     pub judged: Option<(BoundaryType, BoundaryVerdict, &'static str)>,
     /// The time of the last complete proof, even if it is no longer valid. Cluster audits only.
     pub proven_at: Option<Timestamp>,
-    /// The boundary's fence and refused writes. Cluster audits only.
+    /// The fence and the refused writes that the operator observed. Cluster audits only.
     pub seen: Option<Box<FenceActivity>>,
 }
 

@@ -30,7 +30,7 @@ use crate::{
 pub struct AuditOptions {
     /// The time of the evaluation.
     pub now: Timestamp,
-    /// Warning period before a risk acceptance expires.
+    /// How long before a risk acceptance expires the audit starts to warn.
     pub soon: SignedDuration,
     /// Whether the objects come from a cluster. Statuses are ignored otherwise.
     pub is_cluster: bool,
@@ -103,8 +103,8 @@ impl<'a> DeclarationIndex<'a> {
         Self { locks, boundaries, coverages, accounts, by_lock, first_on_lease, critical, first_on_target }
     }
 
-    /// Returns a boundary of another lock that has a target of this one for itself. If both claim it for
-    /// themselves, the first in name order keeps it.
+    /// Returns a boundary of another lock that guards one of this boundary's targets exclusively. If both
+    /// declare the target as exclusive, the first in name order keeps it.
     pub(super) fn target_shared_with(
         &self,
         (namespace, _): &NamespacedName,

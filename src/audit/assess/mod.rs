@@ -3,7 +3,7 @@
 //!
 //! [`read`] extracts the relevant data from one object, and [`input`] evaluates all objects together. Start
 //! with [`input::AuditInput`]. `project` evaluates the environments of a repository, and `survey` describes
-//! what was read. `cluster` adds what a cluster's statuses cannot say about themselves.
+//! what was read. `cluster` checks whether a cluster's statuses can still be trusted.
 
 mod accounts;
 pub(crate) mod cluster;

@@ -1,8 +1,8 @@
 //! Evaluates the environments of a project separately, and merges the results.
 //!
-//! Rendering changes namespaces and finds objects that the files do not spell out. The manifests as written
-//! are therefore evaluated too: a baseline entry for them also matches the rendered object, and an error that
-//! they do not have is reported as a warning.
+//! Rendering changes namespaces and produces objects that are not in the files. The manifests as written are
+//! therefore evaluated too: a baseline entry for them also matches the rendered object, and an error that
+//! appears only after rendering is reported as a warning.
 //!
 //! Start with [`Project::evaluate`].
 

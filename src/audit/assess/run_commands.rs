@@ -1,4 +1,5 @@
-//! Compares the workloads that use `fencedlock run` with the locks that they name, and that name them.
+//! Compares each workload that uses `fencedlock run` with the locks in its command line, and with the locks
+//! whose annotation lists it.
 
 use std::collections::BTreeMap;
 

@@ -32,13 +32,13 @@ use crate::{
 pub struct EvaluatedLock {
     /// The lock's kind, namespace and name.
     pub id: ObjectId,
-    /// The source location.
+    /// The file and line of the declaration, or the cluster that it was read from.
     pub place: SourceLocation,
     /// The lock's class, if it can be parsed.
     pub class: Option<LockClass>,
     /// The name of the lock's Lease, if any.
     pub lease: Option<String>,
-    /// The verdict with its reason and message.
+    /// The result of evaluating the lock: its verdict, with the reason and message.
     pub judged: verdict::lock::LockEvaluation,
     /// `spec.purpose`: the damage that concurrent owners would cause.
     pub purpose: Option<String>,
@@ -63,14 +63,14 @@ pub struct Assessment {
     pub classified: usize,
     /// The number of workloads scanned for locks.
     pub workloads: usize,
-    /// The number of baseline entries that match no current finding.
+    /// The number of obsolete baseline entries: those whose finding no longer occurs.
     pub gone: usize,
-    /// The number of findings omitted because their rules are disabled.
+    /// The number of findings omitted because the audit's configuration turns their rules off.
     pub off: usize,
     /// Messages that explain which resources could not be read or are stale.
     pub unread: Vec<String>,
-    /// Whether locks or write boundaries are unread or stale. If so, the audit cannot confirm that all locks
-    /// are protected.
+    /// True if locks or write boundaries could not be read, or if their data is out of date. The audit then
+    /// cannot confirm that all locks are protected.
     pub is_old: bool,
 }
 
@@ -198,7 +198,8 @@ pub(super) fn assess_lock(
     fencing
 }
 
-/// The result that the operator recorded, if it is worse than the computed one: it has more evidence.
+/// The fencing result in the status, if it is worse than the computed one. The operator has more evidence than
+/// the audit.
 fn worse_fencing(status: &FencedLockStatus, computed: &Fencing) -> Option<Fencing> {
     let fenced = status.fenced.filter(|fenced| *fenced < computed.fenced)?;
     let condition = find(&status.conditions, conditions::lock::FENCED)?;

@@ -114,7 +114,7 @@ impl Inventory {
         }
     }
 
-    /// Indexes the workloads' ServiceAccounts .
+    /// Indexes the workloads' ServiceAccounts.
     pub(in crate::audit) fn workers(&self) -> WorkerAccounts<'_> {
         WorkerAccounts::new(&self.workloads, &self.configs, &self.rbac)
     }

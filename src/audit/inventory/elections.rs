@@ -210,7 +210,7 @@ fn resolve_container<'a>(
     findings.extend(alone.iter().filter_map(|alone| single_instance_finding(workload, container, *alone)));
     let mut kinds: Vec<_> = is_pooler.then_some(RoleKind::Pooler).into_iter().collect();
     if let Some(backend) = &container.backend {
-        // Only a long-running workload that is in the input has an account for elections.
+        // `election_account` is set only for a long-running workload whose manifest is in the input.
         let is_running = workload.election_account.is_some() && !workload.is_stopped && !workload.is_owned;
         let copies = alone.into_iter().filter(|alone| is_running && alone.fix.is_none());
         kinds.extend(copies.map(|alone| RoleKind::Single(alone, backend.hash)));

@@ -37,8 +37,8 @@ const PREFIXES: &[&str] = &["sh", "bash", "ash", "env", "exec", "while", "until"
 /// Whether a container with a `command` runs something else than the application of `image`. `arguments` are
 /// its `command` and `args`.
 ///
-/// A long-running container usually spells out its application's start, under any name, so it counts as
-/// replaced only if it runs nothing but utilities. A Job or an init container must name the application.
+/// A long-running container usually starts its application with an explicit command of any name, so it counts
+/// as replaced only if it runs nothing but utilities. A Job or an init container must name the application.
 pub(super) fn is_replaced(image: &str, arguments: &[impl AsRef<str>], runs_to_completion: bool) -> bool {
     let line = arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(" ");
     let commands = line.split([';', '&', '|', '\n']).map(|command| command.split_whitespace().map(file_name));

@@ -77,7 +77,8 @@ impl<'a> WorkerAccounts<'a> {
                     workers.candidates.entry((namespace.clone(), lease.clone())).or_insert(workload);
                     workers.by_lease.entry((namespace, lease)).or_default().insert(account.clone());
                 } else if has_several {
-                    // An unnamed Lease may be that of another workload, but not that of a sibling container.
+                    // A Lease of unknown name may be shared with another workload, but two containers of one
+                    // pod are assumed to use different Leases.
                     usage.elections.insert(format!("container {container}"));
                 }
             }

@@ -161,8 +161,7 @@ pub(super) fn parse(
         // The custom resource's operator creates the pods.
         containers.push(ParsedContainer::default());
     }
-    // Save memory across thousands of workloads: most have one container, but capacity for four. Settings are
-    // shrunk likewise.
+    // Saves memory across thousands of workloads: most have one container, but a `Vec` allocates room for four.
     containers.shrink_to_fit();
     let singletons = singleton::detect(value, &id.kind);
     let is_read_write_once = is_claim && singleton::access_modes(value).eq(["ReadWriteOnce"]);

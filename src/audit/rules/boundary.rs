@@ -21,13 +21,13 @@ use crate::{
 pub struct BoundaryRuleInput<'a> {
     /// The declaration.
     pub spec: &'a WriteBoundarySpec,
-    /// The verdict with its reason and message.
+    /// The result of evaluating the boundary: its verdict, with the reason and message.
     pub judged: &'a boundary::BoundaryEvaluation,
     /// Whether the referenced lock exists.
     pub lock_is_there: bool,
     /// The time of the evaluation.
     pub now: Timestamp,
-    /// Warning period before a risk acceptance expires.
+    /// How long before a risk acceptance expires the audit starts to warn.
     pub soon: SignedDuration,
 }
 

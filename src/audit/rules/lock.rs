@@ -29,7 +29,7 @@ pub struct LockRuleInput<'a> {
     pub name: &'a str,
     /// The declaration.
     pub spec: &'a FencedLockSpec,
-    /// The verdict with its reason and message.
+    /// The result of evaluating the lock: its verdict, with the reason and message.
     pub judged: &'a verdict::lock::LockEvaluation,
     /// The required boundaries.
     pub boundaries: &'a [RequiredBoundary],
@@ -196,7 +196,7 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<Finding> {
     Some(unordered_token_rule(lock.spec).finds("", message))
 }
 
-/// Boundaries that can give no more than `AfterAcceptance`, whatever a proof shows.
+/// Reports the boundaries whose contract is at most `AfterAcceptance`, if the lock needs a stronger one.
 fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<Finding> {
     let is_needed =
         lock.spec.class == LockClass::CorrectnessCritical && lock.spec.contract == Contract::AfterActivation;

@@ -84,7 +84,7 @@ impl SourceText<'_> {
             {
                 return self.evaluate(part.start + 1..part.end - 1, scope, assignments - 1);
             }
-            // A literal, also within a call that formats it.
+            // Look for a string literal, which may be the argument of a formatting call.
             let is_formatted = |at: &usize| {
                 let before = bare[..*at].to_ascii_lowercase();
                 *at <= 3

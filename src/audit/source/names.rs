@@ -29,7 +29,7 @@ fn has_any(name: &str, wanted: &[&str]) -> bool {
     words(name).iter().any(|word| wanted.contains(&word.as_str()))
 }
 
-/// Whether a text has a word for a lock. `block` and `clock` are other words.
+/// Whether a text contains a word that means a lock. `block` and `clock` do not count.
 pub(super) fn mentions_lock(text: &str) -> bool {
     has_any(text, &["lock", "locks", "locker", "locking", "mutex", "redlock"])
 }

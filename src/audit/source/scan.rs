@@ -143,7 +143,7 @@ impl Scanner<'_> {
         (!definition.needs_lock_word || suggests_exclusion()).then(|| self.call(end, line, name, scope))
     }
 
-    /// Reads a call whose function or receiver has a word for a lock that ends at `at`.
+    /// Reads a call whose function or receiver name contains a word such as `lock`. That word ends at `at`.
     fn possible_call(&self, at: usize) -> Option<PossibleCall> {
         let text = self.text;
         let line = self.line(at - 1)?;

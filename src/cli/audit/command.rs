@@ -177,7 +177,7 @@ fn print_scaffold(manifests: &str) -> Result<u8, Failure> {
 }
 
 fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<(Project, Survey), Failure> {
-    // Replaces the last line of a terminal. Progress that cannot be written is no error.
+    // Overwrites the terminal's last line. Write errors are ignored, because progress is optional.
     let show = |text: &str| {
         if io::stderr().is_terminal() {
             drop(io::stderr().write_all(format!("\r\x1b[K{text}").as_bytes()));

@@ -160,8 +160,8 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
     code
 }
 
-/// Rereads the boundaries after the wait, until those in mode Observe know the epoch. Keeps the earlier result
-/// on failure.
+/// Rereads the boundaries after the wait, until the guards in mode Observe have reached the epoch. Keeps the
+/// earlier result on failure.
 async fn refresh_boundaries(
     client: &Client,
     lock: &Lock,

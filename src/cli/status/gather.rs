@@ -22,11 +22,11 @@ use crate::{
 /// A lock and the related objects to display.
 pub(super) struct LockDetails {
     pub(super) lock: Extended<FencedLock>,
-    /// Without the verdicts of those whose guards are not in force.
+    /// The lock's boundaries. The verdict is withdrawn from any whose guard is not in force.
     pub(super) boundaries: Vec<WriteBoundary>,
-    /// The other fields of each boundary, by name.
+    /// The CRD fields that `WriteBoundary` lacks, by boundary name.
     pub(super) additions: BTreeMap<String, BoundaryAdditions>,
-    /// The doubts about the operator and the guards.
+    /// Reasons to distrust the statuses, such as a stopped operator or a missing guard.
     pub(super) notes: Vec<Note>,
     pub(super) lease: Result<Option<LeaseView>, String>,
     /// The time at which the held Lease expired, by the API server's clock.

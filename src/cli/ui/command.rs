@@ -64,7 +64,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
             browser::open(&url);
         }
         let server = UiServer::new(authenticator, Arc::clone(&cache), report_login);
-        // While the browser opens, and before the watches compete for the CPU with their own lists.
+        // Compute the first page while the browser opens, before the watches' initial lists compete for the
+        // CPU.
         server.prepare().await;
         tokio::select! {
             result = server.serve(listener) => result?,

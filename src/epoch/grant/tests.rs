@@ -160,7 +160,7 @@ fn granted(epoch: u64, holder: &str) -> Option<(u64, String)> {
 
 // --- New terms ---
 
-/// Nothing is needed from the former owner, no callback, no restart.
+/// A takeover needs no action from the former owner, such as a callback or a restart.
 #[test]
 fn another_holder_gets_the_next_epoch_as_a_pending_grant() {
     let mut lock = SimulatedLock::active(7, &lease("a", 0, 10));
@@ -941,9 +941,8 @@ proptest! {
         }
     }
 
-    /// A view that does not differ from the last recorded one changes nothing, whatever was dropped in
-    /// between and whenever something else (a resync, a pod, a spec) caused a reconcile: this is what lets
-    /// the operator drop renewals.
+    /// The operator may ignore renewals: a Lease that does not differ from the last recorded view never changes
+    /// a decision. This holds for any ignored events in between, and for any other trigger of a reconcile.
     #[test]
     fn a_view_that_a_watch_drops_would_have_changed_nothing(
         history in prop::collection::vec((any_view(), prop::bool::weighted(0.2), prop::bool::weighted(0.1)), 1..60), known in any::<bool>(),
@@ -952,7 +951,7 @@ proptest! {
         let mut compared: Option<LeaseView> = None;
         for (version, (view, by_something_else, revokes)) in history.iter().enumerate() {
             if *revokes && let Some(last) = &compared {
-                // A change of the declaration causes a reconcile, on the view that is known.
+                // A change of the spec triggers a reconcile, which uses the last known Lease.
                 let last = with_version(last, version);
                 lock.request_revocation();
                 lock.reconcile(&last);

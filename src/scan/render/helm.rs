@@ -152,7 +152,7 @@ fn template(
     arguments.extend(
         flags.into_iter().chain(copy.has_archives.then_some("--skip-schema-validation")).map(OsStr::new),
     );
-    // Helm takes a name with a scheme for a URL, and one with a comma for a list.
+    // Helm would read a file name with a scheme as a URL, and one with a comma as a list.
     let values: Vec<_> =
         (0..settings.values.len()).map(|index| scratch.path().join(format!("values-{index}"))).collect();
     for (file, copied) in settings.values.iter().zip(&values) {

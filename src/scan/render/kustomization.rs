@@ -68,7 +68,7 @@ fn texts<'a>(value: &'a Value, name: &'a str) -> impl Iterator<Item = &'a str> {
     field(value, name).filter_map(Value::as_str).filter(|text| !text.is_empty())
 }
 
-/// Whether kustomize may take a reference for a URL or a Git repository, even if a file has that name.
+/// Whether kustomize may interpret a reference as a URL or a Git repository, even if a file has that name.
 fn is_remote(reference: &str) -> bool {
     let reference = reference.to_ascii_lowercase();
     let first = reference.split('/').next().unwrap_or_default();
