@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # usage: run.sh print   writes the library's public API to standard output
-#        run.sh check   compares it with every tests/compat/*/api.json
+#        run.sh check   compares it with every tests/compat/*/api.json, and rejects new items that the documentation hides
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -25,9 +25,13 @@ class Surface:
         self.signatures = Signatures(self.name_of)
         self.api: Api = {}
         self.names: dict[int, str] = {}
-        exports = list(self.exports(self.item(crate["root"]), ""))
+        # The paths that the documentation shows.
+        self.documented: set[str] = set()
+        exports = list(self.exports(self.item(crate["root"]), "", True))
         for path, item, _ in sorted(exports, key=lambda export: (export[0] not in released, export[0])):
             self.names.setdefault(item["id"], path)
+        # The items that it shows under any path. Members are described under the item's name, which can be a hidden alias.
+        self.documented_names = {self.names[item["id"]] for path, item, _ in exports if path in self.documented}
         for path, item, hidden in exports:
             name = self.names[item["id"]]
             if name == path or "module" in item["inner"]:
@@ -43,18 +47,21 @@ class Surface:
     def add(self, path: str, *properties: str) -> None:
         self.api[path] = sorted({*self.api.get(path, []), *properties})
 
-    def exports(self, module: Json, prefix: str) -> Iterator[tuple[str, Json, bool]]:
-        """Every path below a module, its item, and whether it is hidden from the documentation there."""
+    def exports(self, module: Json, prefix: str, is_documented: bool) -> Iterator[tuple[str, Json, bool]]:
+        """Every path below a module, its item, and whether it is hidden from the documentation there. Fills `documented`."""
         for entry in map(self.item, module["inner"]["module"]["items"]):
             use = entry["inner"].get("use")
             item = self.item(use["id"]) if use else entry
+            is_shown = is_documented and not is_hidden(entry) and not is_hidden(item)
             if use and use["is_glob"]:
-                yield from self.exports(item, prefix)
+                yield from self.exports(item, prefix, is_shown)
                 continue
-            path = prefix + (use or item)["name"]
-            yield path + ("()" if "function" in item["inner"] else ""), item, is_hidden(entry)
+            path = prefix + (use or item)["name"] + ("()" if "function" in item["inner"] else "")
+            if is_shown:
+                self.documented.add(path)
+            yield path, item, is_hidden(entry)
             if "module" in item["inner"]:
-                yield from self.exports(item, f"{path}::")
+                yield from self.exports(item, f"{path}::", is_shown)
 
     def name_of(self, id_: int) -> str:
         if id_ in self.names:
@@ -107,17 +114,22 @@ class Surface:
             case _:
                 raise ValueError(f"{path}: unsupported item in rustdoc's JSON: {kind}")
         for id_ in inner.get("impls", []):
-            self.describe_impl(path, self.item(id_)["inner"]["impl"])
+            self.describe_impl(path, self.item(id_))
 
-    def describe_members(self, path: str, ids: list[int | None], is_exhaustive: bool) -> None:
+    def describe_members(self, path: str, ids: list[int | None], is_exhaustive: bool, in_hidden_impl: bool = False) -> None:
         if is_exhaustive:
             self.add(path, EXHAUSTIVE)
         for member in (self.item(id_) for id_ in ids if id_ is not None):
-            self.describe(f"{path}::{member['name']}" + ("()" if "function" in member["inner"] else ""), member)
+            name = f"{path}::{member['name']}" + ("()" if "function" in member["inner"] else "")
+            if path in self.documented_names and not in_hidden_impl and not is_hidden(member):
+                self.documented.add(name)
+                self.documented_names.add(name)
+            self.describe(name, member)
 
-    def describe_impl(self, path: str, impl: Json) -> None:
+    def describe_impl(self, path: str, item: Json) -> None:
+        impl = item["inner"]["impl"]
         if impl["trait"] is None:
-            self.describe_members(path, impl["items"], False)
+            self.describe_members(path, impl["items"], False, is_hidden(item))
         elif not impl["blanket_impl"] and not impl["is_negative"]:
             trait = self.signatures.path(impl["trait"])
             if trait in UNSTABLE_TRAITS:

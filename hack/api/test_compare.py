@@ -1,11 +1,11 @@
-"""Runs the API check on real rustdoc output: it must report each kind of breaking change, and no compatible one."""
+"""Runs the API check on real rustdoc output: it must report each kind of breaking change, and each new hidden item, and nothing else."""
 
 import json
 import subprocess
 import unittest
 from pathlib import Path
 
-from compare import breaking_changes, problems
+from compare import breaking_changes, internals_report, new_internals, problems
 from signatures import Json
 from surface import Surface
 
@@ -32,6 +32,23 @@ CASES = [
     ("pub struct Old; pub fn f(a: Old) {}", "mod m { pub struct New; } pub use m::{New, New as Old}; pub fn f(b: New) {}", []),
 ]
 
+# The same for new public items that the documentation does not show.
+NEW_ITEM_CASES = [
+    ("", "#[doc(hidden)] pub fn f() {}", ["~f()"]),
+    ("#[doc(hidden)] pub mod m {}", "#[doc(hidden)] pub mod m { pub fn f() {} pub(crate) fn g() {} }", ["~m::f()"]),
+    ("", "pub mod m { #![doc(hidden)] pub mod n { pub struct S { pub a: u8 } } }", ["~m", "~m::n", "~m::n::S"]),
+    ("#[doc(hidden)] pub mod m { pub struct S; }", "#[doc(hidden)] pub mod m { pub struct S; impl S { pub fn f() {} } }", ["~m::S::f()"]),
+    ("pub struct S;", "pub struct S; impl S { #[doc(hidden)] pub fn f() {} } #[doc(hidden)] impl S { pub fn g() {} }", ["~S::f()", "~S::g()"]),
+    ("", "pub enum E { A { a: u8, #[doc(hidden)] b: u8 }, #[doc(hidden)] B { a: u8 } }", ["~E::A::b", "~E::B"]),
+    ("pub struct S;", "pub struct S; #[doc(hidden)] pub use S as Alias;", ["~Alias"]),
+    ("", "mod m { pub fn f() {} } #[doc(hidden)] pub use m::*;", ["~f()"]),
+    ("", "mod m { #[doc(hidden)] pub fn f() {} } pub use m::f;", ["~f()"]),
+    ("", "mod m { pub struct Unnamed; } pub fn f(_: m::Unnamed) {}", ["(unexported) Unnamed"]),
+    ("", "pub mod m { pub struct S { pub a: u8 } impl S { pub fn f() {} } }", []),
+    ("#[doc(hidden)] pub mod m { pub struct S(pub u8); }", "mod a { pub struct S(pub u8); } #[doc(hidden)] pub mod m { pub use super::a::S; }", []),
+    ("#[doc(hidden)] pub mod m { pub struct S; }", "#[doc(hidden)] pub mod m { pub struct S; } pub use m::S; impl S { pub fn f() {} }", []),
+]
+
 
 def document(modules: list[str]) -> Json:
     source = "\n".join(f"pub mod case{index} {{ {module} }}" for index, module in enumerate(modules))
@@ -45,6 +62,18 @@ class CompareTest(unittest.TestCase):
         current = Surface(document([case[1] for case in CASES]), released).api
         expected = {line.replace("~", f"case{index}::") for index, case in enumerate(CASES) for line in case[2]}
         self.assertEqual(set(breaking_changes(released, current)), expected)
+
+    def test_reports_exactly_the_new_undocumented_items(self) -> None:
+        released = Surface(document([case[0] for case in NEW_ITEM_CASES])).api
+        expected = {line.replace("~", f"case{index}::") for index, case in enumerate(NEW_ITEM_CASES) for line in case[2]}
+        self.assertEqual(new_internals(document([case[1] for case in NEW_ITEM_CASES]), released), expected)
+
+    def test_list_for_tests_must_match_the_new_undocumented_items(self) -> None:
+        internals = {"m::f()", "m::S"}
+        lines_to_add = internals_report(internals, "# A reason.\n")[2:]
+        self.assertEqual(lines_to_add, ["m::S", "m::f()"])
+        self.assertEqual(internals_report(internals, "\n".join(lines_to_add)), [])
+        self.assertEqual(internals_report({"m::S"}, "\n".join(lines_to_add))[1:], ["m::f()"])
 
     def test_only_crd_additions_and_hidden_items_can_be_excepted(self) -> None:
         changes = {"added api::S::a", "hidden page", "added client::S::a", "removed api::T"}
