@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The checks that are not cargo's own: licences and duplicates of crates, and the other languages. New files are found automatically, except
-# for Java, which needs a class path.
+# The checks that are not cargo's own: licences and duplicates of crates, spelling, and the other languages. New files are found automatically,
+# except for Java, which needs a class path.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=hack/lib.sh
@@ -33,6 +33,7 @@ for module in $(sources go.mod | xargs dirname); do
 done
 
 hack/build-clients.sh lint
+.cache/clients/lint/bin/typos --format brief
 python=.cache/clients/lint/bin/python
 "$python" -m ruff check --quiet .
 mypy() { MYPYPATH=clients/python/src "$python" -m mypy --config-file hack/mypy.ini --cache-dir .cache/mypy "$@"; }
