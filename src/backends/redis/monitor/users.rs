@@ -32,16 +32,17 @@ impl Users {
         let mut users = Self::default();
         let mut others = Vec::new();
         for line in lines {
-            let mut words = line.split(' ').skip(1);
-            let name = words.next().unwrap_or_default();
+            let words = sorted_words(line);
+            let [_, name, rules @ ..] = &words[..] else { continue };
+            let name = *name;
             users.names.push(name.to_owned());
             if is_owner(name) {
-                users.add_owner(name, &words.collect::<Vec<_>>());
+                users.add_owner(name, rules);
             } else if !is_managed(name) {
-                others.push(line.as_str());
+                others.push(words.join(" "));
             }
         }
-        Self { others: crate::util::digest::hash(others), ..users }
+        Self { others: crate::util::digest::hash(others.iter().map(String::as_str)), ..users }
     }
 
     fn add_owner(&mut self, name: &str, rules: &[&str]) {
@@ -72,5 +73,39 @@ impl Users {
     pub(crate) fn has_foreign_writer(&self, names: &RedisNames, keys: &[String]) -> bool {
         let foreign = self.owners.iter().filter(|owner| names.epoch_of(&owner.name).is_none());
         foreign.flat_map(|owner| &owner.keys).any(|pattern| keys.iter().any(|keys| overlap(pattern, keys)))
+    }
+}
+
+/// Splits a line of `ACL LIST`, and sorts adjacent rules that all allow or all deny, whose order has no effect.
+/// Redis 7.0 lists subcommands in the order of a hash table, which changes while the server runs.
+fn sorted_words(line: &str) -> Vec<&str> {
+    let mut words: Vec<_> = line.split(' ').collect();
+    let have_same_sign =
+        |a: &&str, b: &&str| ['+', '-'].iter().any(|&sign| a.starts_with(sign) && b.starts_with(sign));
+    words.chunk_by_mut(have_same_sign).for_each(<[_]>::sort_unstable);
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_order_of_rules_counts_only_where_it_can_change_permissions() {
+        for (before, after, is_equal) in [
+            ("-script +script|load +script|exists", "-script +script|exists +script|load", true),
+            ("+@all -script|kill -script|flush", "+@all -script|flush -script|kill", true),
+            ("-script +script|load", "+script|load -script", false),
+            ("-script +script|load", "-script +script|load +script|flush", false),
+            ("+get (~a +set +del) (~b +ping)", "+get (~a +set +ping) (~b +del)", false),
+        ] {
+            for name in ["fl.team.a.7", "app"] {
+                let [first, second] = [before, after].map(|rules| {
+                    let users = Users::parse(&[format!("user {name} on ~* {rules}")]);
+                    (users.others, users.owner_commands)
+                });
+                assert_eq!(first == second, is_equal, "{name}: {before}, {after}");
+            }
+        }
     }
 }
