@@ -6,6 +6,7 @@ pub(crate) mod access;
 pub(crate) mod backend;
 pub(crate) mod blocked;
 pub(crate) mod catalogue;
+pub(crate) mod change_detector;
 pub(crate) mod error;
 pub(crate) mod fence;
 pub(crate) mod limiter;

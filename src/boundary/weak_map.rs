@@ -17,6 +17,16 @@ impl<K, V> Default for WeakMap<K, V> {
 }
 
 impl<K: Eq + Hash, V> WeakMap<K, V> {
+    pub(crate) fn get(&self, key: &K) -> Option<Arc<V>> {
+        self.0.lock().get(key)?.upgrade()
+    }
+
+    /// Inserts a value. The users of an earlier one keep theirs.
+    pub(crate) fn replace(&self, key: K, value: V) -> Arc<V> {
+        self.0.lock().remove(&key);
+        self.get_or_insert_with(key, || Arc::new(value))
+    }
+
     pub(crate) fn get_or_insert_with(&self, key: K, create: impl FnOnce() -> Arc<V>) -> Arc<V> {
         let mut all = self.0.lock();
         all.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {

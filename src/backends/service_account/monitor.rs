@@ -1,6 +1,6 @@
 //! Detects changes of the guard between examinations, and records pods that terminate.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::{FutureExt, StreamExt, future::join};
 use k8s_openapi::jiff::Timestamp;
@@ -13,6 +13,7 @@ use crate::{
     apiserver::WATCH_SECONDS,
     boundary::{
         backend::{Change, ChangeCallback},
+        change_detector::{ChangeDetector, Indicators},
         error::BackendError,
     },
     epoch::Epoch,
@@ -60,8 +61,7 @@ impl AccountGuard {
     /// Polls until the enrolment differs from `account`, and returns the new one.
     async fn poll_guard(&self, account: Option<&Enrolment>, on_change: &ChangeCallback) -> Option<Enrolment> {
         // The first result counts as a change, because the guard may have changed while no operator ran.
-        let mut last_health = None;
-        let mut last_epoch = None;
+        let mut detector = ChangeDetector::default();
         loop {
             let polled = match timeout(POLL_INTERVAL, Box::pin(self.health())).await {
                 Ok(Ok(polled)) => Some(polled),
@@ -74,14 +74,16 @@ impl AccountGuard {
                 if health.account.as_ref() != account {
                     return health.account;
                 }
-                let has_changed = epoch < last_epoch || last_health.as_ref() != Some(&health);
                 // Reported at every poll: the guard may have been repaired, proven and broken again in between.
                 let is_broken = self.mode == GuardMode::Enforce && !health.can_refuse();
-                if has_changed || is_broken || health.needs_maintenance {
+                let indicators = Indicators {
+                    epoch: epoch.map_or(0, Epoch::get),
+                    needs_examination: is_broken || health.needs_maintenance,
+                    ..Indicators::default()
+                };
+                if detector.update(health, indicators, Instant::now()) {
                     on_change(Change::Guard);
                 }
-                last_health = Some(health);
-                last_epoch = epoch;
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -1,10 +1,6 @@
 //! The declaration of a boundary, and the state that the backends of one operator process share.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
@@ -19,19 +15,18 @@ use crate::{
     boundary::{
         access::Connector,
         blocked::{BlockedActivations, DEFAULT_PATIENCE},
+        change_detector::ChangeDetector,
         error::BackendError,
+        weak_map::WeakMap,
     },
 };
-
-/// A digest of the state that was last examined or reported.
-pub(crate) type KnownState = Mutex<Option<String>>;
 
 /// The state that outlives a backend.
 #[derive(Clone, Default)]
 pub(crate) struct SharedState {
     pub(crate) blocked: BlockedActivations,
-    /// By guard ID, while the boundary is polled.
-    pub(crate) known: Arc<Mutex<HashMap<String, Weak<KnownState>>>>,
+    /// By guard ID, while the boundary is polled. They compare digests.
+    pub(crate) detectors: Arc<WeakMap<String, Mutex<ChangeDetector<String>>>>,
 }
 
 /// One boundary, as each operation needs it.

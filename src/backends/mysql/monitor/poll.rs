@@ -1,9 +1,8 @@
 //! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
 
-use std::{
-    sync::{Arc, Weak},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::{
     api::GuardMode,
@@ -14,15 +13,11 @@ use crate::{
             server::Server,
             session::Session,
         },
-        guard::{
-            blockers,
-            context::{Context, KnownState},
-            installed::Installed,
-            observed,
-        },
+        guard::{blockers, context::Context, installed::Installed, observed},
     },
     boundary::{
         backend::{Change, ChangeCallback, PollCallback},
+        change_detector::Indicators,
         error::BackendError,
     },
     util::digest::hash,
@@ -30,17 +25,6 @@ use crate::{
 
 const PERIOD: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit a fault.
-const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
-
-/// The result of one check.
-#[derive(Default)]
-struct Snapshot {
-    state: String,
-    epoch: u64,
-    would_refuse: u64,
-    needs_repair: bool,
-}
 
 /// A digest of everything whose change calls for an examination at once.
 async fn state(
@@ -71,16 +55,15 @@ pub(crate) async fn record_examined(
     installed: &Installed,
     privileges: &str,
 ) -> Result<()> {
-    let known = context.shared.known.lock().get(&context.template.id).and_then(Weak::upgrade);
-    if let Some(known) = known {
+    if let Some(detector) = context.shared.detectors.get(&context.template.id) {
         let state = state(context, session, server, installed, privileges).await?;
-        *known.lock() = Some(state);
+        detector.lock().known = Some(state);
     }
     Ok(())
 }
 
 /// Sets `has_answered` before it reads the catalogue, which can be slow on a healthy server.
-async fn check(context: &Context, has_answered: &mut bool) -> Result<Snapshot> {
+async fn check(context: &Context, has_answered: &mut bool) -> Result<(String, Indicators)> {
     let session = &mut context.connect().await?;
     let server = Server::read(session).await?;
     *has_answered = true;
@@ -95,15 +78,16 @@ async fn check(context: &Context, has_answered: &mut bool) -> Result<Snapshot> {
         tracing::warn!(boundary = context.template.boundary, %error, "cannot terminate the blockers of a take");
     }
     let privileges = privileges::digest(session).await?;
-    Ok(Snapshot {
-        state: state(context, session, &server, &installed, &privileges).await?,
+    let indicators = Indicators {
         epoch: installed.row.as_ref().map_or(0, |row| row.epoch),
         would_refuse,
         needs_repair: installed
             .tables
             .iter()
             .any(|table| !installed.is_current(&context.template, &table.name)),
-    })
+        ..Indicators::default()
+    };
+    Ok((state(context, session, &server, &installed, &privileges).await?, indicators))
 }
 
 /// Checks one boundary until the future is dropped. Each check connects anew, and so notices a rejected login
@@ -113,14 +97,8 @@ pub(crate) fn follow(
     on_change: ChangeCallback,
     on_poll: PollCallback,
 ) -> impl Future<Output = ()> {
-    let known = Arc::<KnownState>::default();
-    {
-        let mut all = context.shared.known.lock();
-        all.retain(|_, state| state.strong_count() > 0);
-        all.insert(context.template.id.clone(), Arc::downgrade(&known));
-    }
+    let detector = context.shared.detectors.replace(context.template.id.clone(), Mutex::default());
     async move {
-        let (mut epoch, mut reported_count, mut reported_at) = (0, 0, Instant::now());
         let mut ticks = tokio::time::interval(PERIOD);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -128,9 +106,9 @@ pub(crate) fn follow(
             let mut has_answered = false;
             let result = tokio::time::timeout(TIMEOUT, check(&context, &mut has_answered)).await;
             let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(TIMEOUT))));
-            let snapshot = match result.map_err(BackendError::from) {
+            let (state, indicators) = match result.map_err(BackendError::from) {
                 Ok(snapshot) => snapshot,
-                Err(BackendError::Refused(state)) => Snapshot { state, ..Snapshot::default() },
+                Err(BackendError::Refused(state)) => (state, Indicators::default()),
                 // An outage is no evidence about the guard.
                 Err(error) => {
                     on_poll(if has_answered { Ok(()) } else { Err(error) });
@@ -138,14 +116,10 @@ pub(crate) fn follow(
                 }
             };
             on_poll(Ok(()));
-            let has_changed = known.lock().replace(snapshot.state.clone()) != Some(snapshot.state);
-            let may_refresh = reported_at.elapsed() >= REFRESH_INTERVAL;
-            let is_counted = snapshot.would_refuse != reported_count && (reported_count == 0 || may_refresh);
-            if has_changed || snapshot.epoch < epoch || is_counted || snapshot.needs_repair && may_refresh {
-                (reported_count, reported_at) = (snapshot.would_refuse, Instant::now());
+            let is_due = detector.lock().update(state, indicators, Instant::now());
+            if is_due {
                 on_change(Change::Guard);
             }
-            epoch = snapshot.epoch;
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) struct MarkerQuery {
 pub(crate) struct Marker {
     pub(crate) digest: String,
     /// The fence's epoch. It is not part of the digest, because every takeover changes it.
-    pub(crate) epoch: i64,
+    pub(crate) epoch: u64,
 }
 
 impl MarkerQuery {
@@ -110,7 +110,7 @@ pub(crate) async fn read(
 async fn read_fences(
     session: &Session,
     queries: &[Option<MarkerQuery>],
-) -> Result<Vec<Option<(String, i64)>>, BackendError> {
+) -> Result<Vec<Option<(String, u64)>>, BackendError> {
     let mut fences = vec![Some((String::new(), 0)); queries.len()];
     let mut selects = Vec::new();
     for (index, query) in queries.iter().enumerate() {
@@ -122,7 +122,8 @@ async fn read_fences(
     if !selects.is_empty() {
         for row in session.prepared(&selects.join(" union all "), &[]).await? {
             let index = usize::try_from(row.get::<_, i32>("position")).unwrap_or_default();
-            fences[index] = Some((row.get("state"), row.get("epoch")));
+            fences[index] =
+                Some((row.get("state"), u64::try_from(row.get::<_, i64>("epoch")).unwrap_or_default()));
         }
     }
     Ok(fences)

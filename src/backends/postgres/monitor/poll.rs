@@ -27,6 +27,7 @@ use crate::{
     boundary::{
         access::Connector,
         backend::{Change, ChangeCallback, PollCallback},
+        change_detector::{ChangeDetector, Indicators},
         error::BackendError,
         report::ExamineError,
     },
@@ -34,9 +35,6 @@ use crate::{
 
 /// The time between two checks.
 pub(crate) const PERIOD: Duration = Duration::from_secs(10);
-/// The minimum time between two examinations that only refresh the counts of mode Observe, or revisit an
-/// unchanged fault.
-const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
 /// The number of boundaries from which two sessions stay open: one for the checks, and one for all other work. A new
 /// session has to load the metadata of every fence, which costs far more than reading them.
 const KEEP_SESSION_FROM: usize = 10;
@@ -62,7 +60,7 @@ pub(crate) struct Member {
 #[derive(Default)]
 struct MemberState {
     was_tried: bool,
-    reported: LastReported,
+    detector: ChangeDetector<Digests>,
     /// The last snapshot, and the marker that was read before it.
     last: Option<(Snapshot, Option<Marker>)>,
     /// What examinations and coverage checks have evaluated since the last check.
@@ -236,8 +234,9 @@ impl Member {
         let (state, marker) = (self.state.lock(), marker?);
         let (snapshot, before) = state.last.as_ref()?;
         let is_as_examined = state.examined.clone().or(&snapshot.digests) == snapshot.digests;
+        let indicators = Indicators { epoch: marker.epoch, ..snapshot.indicators };
         (before.as_ref()?.digest == marker.digest && is_as_examined)
-            .then(|| Snapshot { epoch: marker.epoch, ..snapshot.clone() })
+            .then(|| Snapshot { indicators, ..snapshot.clone() })
     }
 
     fn record_examined(&self, digests: Digests) {
@@ -251,71 +250,12 @@ impl Member {
             snapshot.digests = snapshot.digests.or(&last.digests);
         }
         let is_unexamined = std::mem::take(&mut state.examined).or(&snapshot.digests) != snapshot.digests;
-        let has_changed = state.reported.update(snapshot.clone(), Instant::now());
+        let has_changed =
+            state.detector.update(snapshot.digests.clone(), snapshot.indicators, Instant::now());
         state.last = Some((snapshot, marker));
         drop(state);
         if has_changed || is_unexamined {
             (self.on_change)(Change::Guard);
-        }
-    }
-}
-
-/// The last snapshot that the operator knows of, with the latest epoch, and when it was taken.
-#[derive(Default)]
-struct LastReported(Option<(Snapshot, Instant)>);
-
-impl LastReported {
-    /// Returns whether a new snapshot calls for an examination.
-    fn update(&mut self, snapshot: Snapshot, now: Instant) -> bool {
-        let is_due = self.0.as_ref().map_or(!snapshot.confirms_status, |(before, at)| {
-            let may_refresh = now.duration_since(*at) >= REFRESH_INTERVAL;
-            before.digests != snapshot.digests
-                || snapshot.epoch < before.epoch
-                || before.would_refuse != snapshot.would_refuse && (before.would_refuse == 0 || may_refresh)
-                // A fault may have been repaired and repeated between two equal snapshots.
-                || snapshot.needs_repair && may_refresh
-        });
-        match &mut self.0 {
-            Some((before, _)) if !is_due => before.epoch = snapshot.epoch,
-            reported => *reported = Some((snapshot, now)),
-        }
-        is_due
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_unchanged_fault_is_reported_once_a_minute_and_a_lower_epoch_at_once() {
-        let mut reported = LastReported::default();
-        let start = Instant::now();
-        for (second, epoch, is_due) in
-            [(0, 1, true), (10, 1, false), (60, 1, true), (70, 3, false), (80, 2, true)]
-        {
-            let snapshot = Snapshot { epoch, needs_repair: true, ..Snapshot::default() };
-            assert_eq!(
-                reported.update(snapshot, start + Duration::from_secs(second)),
-                is_due,
-                "at {second} s"
-            );
-        }
-    }
-
-    #[test]
-    fn the_first_count_is_reported_at_once_and_later_ones_once_a_minute() {
-        let mut reported = LastReported::default();
-        let start = Instant::now();
-        for (second, would_refuse, is_due) in
-            [(0, 0, false), (10, 0, false), (20, 5, true), (30, 9, false), (80, 9, true), (200, 9, false)]
-        {
-            let snapshot = Snapshot { would_refuse, confirms_status: true, ..Snapshot::default() };
-            assert_eq!(
-                reported.update(snapshot, start + Duration::from_secs(second)),
-                is_due,
-                "at {second} s"
-            );
         }
     }
 }

@@ -51,7 +51,8 @@ impl<'a> Round<'a> {
         let installed = step(guard::read_without_canary(session.reader(), &subject.template)).await?;
         let mut snapshot = step(subject.snapshot(session, &installed)).await?;
         let findings = self.audit(subject, &installed).await;
-        snapshot.confirms_status &= self.is_server_safe && findings.as_ref().is_ok_and(Vec::is_empty);
+        snapshot.indicators.confirms_status &=
+            self.is_server_safe && findings.as_ref().is_ok_and(Vec::is_empty);
         snapshot.digests.audit = comparable(findings.map(|findings| digest(&findings)))?;
         snapshot.digests.writable = self.writable(&subject.spec.writer_roles).await?;
         if snapshot.digests.audit.is_none() || snapshot.digests.writable.is_none() {

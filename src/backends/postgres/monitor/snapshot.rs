@@ -16,7 +16,7 @@ use crate::{
             termination,
         },
     },
-    boundary::error::BackendError,
+    boundary::{change_detector::Indicators, error::BackendError},
     util::digest::hash,
 };
 
@@ -76,15 +76,7 @@ impl Digests {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     pub(crate) digests: Digests,
-    /// The count of mode Observe.
-    pub(crate) would_refuse: i64,
-    /// The fence's epoch, which only a restore lowers.
-    pub(crate) epoch: i64,
-    /// Whether an installed guard needs repair.
-    pub(crate) needs_repair: bool,
-    /// Whether it shows, without an earlier snapshot to compare with, that nothing changed while the operator
-    /// was down.
-    pub(crate) confirms_status: bool,
+    pub(crate) indicators: Indicators,
     /// Shows cheaply whether this snapshot still holds. Without it, each check takes a new one.
     pub(crate) marker_query: Option<MarkerQuery>,
 }
@@ -127,11 +119,11 @@ impl PolledBoundary {
         let needs_repair = mode.is_none() || installed.lacks_trigger();
         let guard = (&installed.hash, record.oid, &record.nonce, record.is_unlogged, record.keys);
         let would_refuse = if mode == Some(GuardMode::Observe) { record.refused } else { 0 };
-        Ok(Snapshot {
-            digests: Digests::of_guard(&(started, tables, guard, record.takes.are_refused(), limits)),
-            would_refuse,
-            epoch: record.epoch.max(record.sequence_epoch),
+        let indicators = Indicators {
+            would_refuse: would_refuse.unsigned_abs(),
+            epoch: u64::try_from(record.epoch.max(record.sequence_epoch)).unwrap_or_default(),
             needs_repair,
+            needs_examination: false,
             confirms_status: !needs_repair
                 && installed.missing.is_empty()
                 && would_refuse == 0
@@ -141,6 +133,10 @@ impl PolledBoundary {
                 && !record.takes.are_enabled
                 && record.keys.is_none()
                 && !template.layout.is_shared,
+        };
+        Ok(Snapshot {
+            digests: Digests::of_guard(&(started, tables, guard, record.takes.are_refused(), limits)),
+            indicators,
             marker_query: Some(MarkerQuery::of_guard(template, mode, record, !is_settled)),
         })
     }

@@ -1,8 +1,10 @@
 //! The state of a server that a proof depends on, shared between a boundary's poller and its examinations.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Instant};
 
 use parking_lot::Mutex;
+
+use crate::boundary::change_detector::{ChangeDetector, Indicators};
 
 /// The state on which a proof depends. Any change needs a new examination. The default stands for a server
 /// that refuses the operator.
@@ -31,32 +33,30 @@ impl ProofBasis {
 
 /// The basis that the last poll read, unless an examination has seen another one since.
 #[derive(Default)]
-pub(crate) struct PolledBasis(Mutex<Option<ProofBasis>>);
+pub(crate) struct PolledBasis(Mutex<ChangeDetector<ProofBasis>>);
 
 impl PolledBasis {
     /// Stores the result of a poll, and returns whether it calls for an examination.
     pub(crate) fn update(&self, basis: ProofBasis) -> bool {
         let mut polled = self.0.lock();
-        let basis = match &*polled {
+        let basis = match &polled.known {
             Some(earlier) => basis.following(earlier),
             None => basis,
         };
-        let has_changed = polled.as_ref() != Some(&basis);
-        *polled = Some(basis);
-        has_changed
+        polled.update(basis, Indicators::default(), Instant::now())
     }
 
     pub(crate) fn is_unknown(&self) -> bool {
-        self.0.lock().is_none()
+        self.0.lock().known.is_none()
     }
 
     /// Makes the next poll count as a change.
     pub(crate) fn forget(&self) {
-        self.0.lock().take();
+        self.0.lock().known = None;
     }
 
     /// Makes the next poll count as a change if an examination saw something else than the last one.
     pub(crate) fn forget_unless(&self, examined: ProofBasis) {
-        self.0.lock().take_if(|polled| *polled != examined.following(polled));
+        self.0.lock().known.take_if(|polled| *polled != examined.following(polled));
     }
 }

@@ -1,0 +1,123 @@
+//! Decides whether the result of a poll calls for an examination. It is pure: each backend reads its own store.
+//!
+//! | backend | differs from the others |
+//! |---|---|
+//! | PostgreSQL | the first poll can confirm the status, so a restart of the operator examines no intact guard |
+//! | MySQL | an examination replaces the state that the next poll is compared with |
+//! | Redis | an examination that saw another state makes the next poll count as a change. No [`Indicators`] are set, because an activation restores a lost fence |
+//! | ServiceAccount | a broken guard is reported at every poll |
+
+use std::time::{Duration, Instant};
+
+/// The minimum time between two examinations that only refresh the count of mode Observe, or revisit an
+/// unchanged fault.
+const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The results of a poll that are not simply compared for equality.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Indicators {
+    /// The fence's epoch, or 0 without a fence. Every takeover raises it, and only a restore lowers it.
+    pub(crate) epoch: u64,
+    /// The number of writes that mode Enforce would have refused. The first are reported at once, and later ones
+    /// once a minute.
+    pub(crate) would_refuse: u64,
+    /// Whether the guard needs repair. It is reported once a minute, because it may have been repaired and broken
+    /// again between two equal polls.
+    pub(crate) needs_repair: bool,
+    /// Whether an examination is needed now, even if nothing changed.
+    pub(crate) needs_examination: bool,
+    /// Whether the poll shows, without an earlier one to compare with, that nothing changed while no operator ran.
+    pub(crate) confirms_status: bool,
+}
+
+/// Compares the polls of one boundary. `S` holds everything whose change calls for an examination at once.
+#[derive(Default)]
+pub(crate) struct ChangeDetector<S> {
+    /// The state that the next poll is compared with. An examination may replace it, or clear it to make the next
+    /// poll count as the first.
+    pub(crate) known: Option<S>,
+    epoch: u64,
+    reported_count: u64,
+    reported_at: Option<Instant>,
+}
+
+impl<S: PartialEq> ChangeDetector<S> {
+    /// Records a poll, and returns whether it calls for an examination.
+    pub(crate) fn update(&mut self, state: S, poll: Indicators, now: Instant) -> bool {
+        let may_refresh = self.reported_at.is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+        let is_due = self.known.as_ref().map_or(!poll.confirms_status, |known| *known != state)
+            || poll.epoch < self.epoch
+            || poll.would_refuse != self.reported_count && (self.reported_count == 0 || may_refresh)
+            || poll.needs_repair && may_refresh
+            || poll.needs_examination;
+        (self.known, self.epoch) = (Some(state), poll.epoch);
+        if is_due {
+            (self.reported_count, self.reported_at) = (poll.would_refuse, Some(now));
+        }
+        is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs polls, each given as its second, its state and its indicators. Returns the seconds of those reported.
+    fn reported(polls: impl IntoIterator<Item = (u64, char, Indicators)>) -> Vec<u64> {
+        let (mut detector, start) = (ChangeDetector::default(), Instant::now());
+        let polls = polls.into_iter();
+        polls
+            .filter(|&(second, state, poll)| {
+                detector.update(state, poll, start + Duration::from_secs(second))
+            })
+            .map(|(second, ..)| second)
+            .collect()
+    }
+
+    #[test]
+    fn every_change_is_reported_and_the_first_poll_unless_it_confirms_the_status() {
+        for (confirms_status, expected) in [(false, &[0, 2, 3][..]), (true, &[2, 3])] {
+            let poll = Indicators { confirms_status, ..Indicators::default() };
+            let polls = [(0, 'a'), (1, 'a'), (2, 'b'), (3, 'a'), (999, 'a')];
+            assert_eq!(reported(polls.map(|(second, state)| (second, state, poll))), expected);
+        }
+    }
+
+    #[test]
+    fn an_unchanged_fault_is_reported_once_a_minute_and_a_lower_epoch_at_once() {
+        let poll = |(second, epoch)| {
+            (second, 'a', Indicators { epoch, needs_repair: true, ..Indicators::default() })
+        };
+        assert_eq!(reported([(0, 1), (10, 1), (60, 1), (70, 3), (80, 2), (90, 2)].map(poll)), [0, 60, 80]);
+    }
+
+    #[test]
+    fn the_first_count_is_reported_at_once_and_later_ones_once_a_minute() {
+        let poll = |(second, would_refuse)| {
+            (second, 'a', Indicators { would_refuse, confirms_status: true, ..Indicators::default() })
+        };
+        assert_eq!(reported([(0, 0), (10, 0), (20, 5), (30, 9), (80, 9), (200, 9)].map(poll)), [20, 80]);
+    }
+
+    #[test]
+    fn a_guard_that_needs_an_examination_is_reported_at_every_poll() {
+        let poll = |(second, needs_examination)| {
+            (second, 'a', Indicators { needs_examination, ..Indicators::default() })
+        };
+        assert_eq!(reported([(0, true), (4, true), (8, true), (12, false)].map(poll)), [0, 4, 8]);
+    }
+
+    #[test]
+    fn a_poll_is_compared_with_the_state_that_an_examination_left() {
+        for (left, polled, is_due) in [(Some('b'), 'a', true), (Some('b'), 'b', false), (None, 'a', true)] {
+            let mut detector = ChangeDetector::default();
+            detector.update('a', Indicators::default(), Instant::now());
+            detector.known = left;
+            assert_eq!(
+                detector.update(polled, Indicators::default(), Instant::now()),
+                is_due,
+                "{left:?} {polled}"
+            );
+        }
+    }
+}
