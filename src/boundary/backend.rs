@@ -181,6 +181,35 @@ pub trait Backend: Send + Sync + fmt::Debug {
     }
 }
 
+/// Implements the listed methods of [`Backend`] through their more general forms: `examine` through `report`,
+/// `report` through `queue_report`, and `follow` through `follow_with_polls`. The trait's released defaults forward
+/// in the other direction, so a backend that lists a method must implement its general form.
+macro_rules! forward_methods {
+    (examine) => {
+        fn examine<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+        ) -> BoxFuture<'a, Result<$crate::boundary::proof::Examination, BackendError>> {
+            Box::pin(async move { Ok(self.report(request).await.map_err(ExamineError::into_inner)?.examination) })
+        }
+    };
+    (report) => {
+        fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+            Box::pin(async move { self.queue_report(request, Urgency::Routine).await.await })
+        }
+    };
+    (follow) => {
+        fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
+            self.follow_with_polls(on_change, std::sync::Arc::new(drop))
+        }
+    };
+    ($first:ident, $($others:ident),+) => {
+        forward_methods!($first);
+        forward_methods!($($others),+);
+    };
+}
+pub(crate) use forward_methods;
+
 /// Finds the backend of a boundary.
 pub trait Backends: Send + Sync + fmt::Debug {
     /// Returns the backend, or `None` for an external receiver or a type that this version does not support.

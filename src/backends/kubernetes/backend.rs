@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use futures::{
-    FutureExt, TryFutureExt,
+    FutureExt,
     future::{BoxFuture, join},
 };
 use kube::Client;
@@ -23,10 +23,10 @@ use super::{
 use crate::{
     api::{ClaimKind, GuardMode, KubernetesBoundary},
     boundary::{
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, forward_methods},
         error::BackendError,
         fence::{Activation, Owner},
-        proof::{Examination, Outcome},
+        proof::Outcome,
         report::{ExamineError, KeepPartial, Report},
     },
 };
@@ -258,19 +258,14 @@ pub(crate) fn examine_error(error: BackendError) -> ExamineError {
 }
 
 impl Backend for Kubernetes {
+    forward_methods!(examine);
+
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         self.read_fence().boxed()
     }
 
     fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
         self.move_fence(owner).boxed()
-    }
-
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
     }
 
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {

@@ -10,7 +10,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt, future::BoxFuture};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
     Api, Client,
@@ -29,8 +28,8 @@ use crate::{
         error::BackendError,
         proof::{
             Outcome, Probe, ProbeFailure, ProbeResults,
-            run::{Canary, RaceResult, Write, WriteResponse},
-            script::{Claim, Race, WriteKind},
+            run::{RaceResult, Write, WriteResponse, impl_canary},
+            script::{Claim, Race, Via, WriteKind},
         },
     },
     epoch::Epoch,
@@ -116,7 +115,7 @@ impl ObjectCanary {
         servers: &[(String, Client)],
         run_id: &str,
     ) -> Result<ProbeResults, BackendError> {
-        Canary::reset(self).await?;
+        self.clear().await?;
         let probes = servers.iter().map(|(server, client)| self.wait_until_refused(server, client, run_id));
         let mut answers = ProbeResults::default();
         for outcome in futures::future::join_all(probes).await {
@@ -239,7 +238,7 @@ impl ObjectCanary {
         )
     }
 
-    async fn try_write(&mut self, write: &Write<'_>) -> Result<WriteResponse, BackendError> {
+    async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, BackendError> {
         self.prepare(write.claim).await?;
         match write.kind {
             WriteKind::Upsert => Ok(self.patch(write.claim, write.marker).await),
@@ -254,6 +253,7 @@ impl ObjectCanary {
         &mut self,
         old: &Claim,
         next: (u64, &'static str),
+        _: Race,
         marker: &str,
     ) -> Result<RaceResult, BackendError> {
         self.prepare(old).await?;
@@ -290,13 +290,13 @@ impl ObjectCanary {
         // Wait for the first write: without it, there is no race.
         let mut has_started = false;
         while !has_started && Instant::now() < deadline {
-            has_started = self.read().await?.is_some_and(|now| now.starts_with(marker));
+            has_started = self.read_marker().await?.is_some_and(|now| now.starts_with(marker));
         }
         self.move_fence(next.0, Some(next.1)).await?;
         if self.spec.claim == ClaimKind::PodIdentity {
             self.stamp(next.1, &format!("pod-of-{}", next.1)).await?;
         }
-        let before = self.read().await?;
+        let before = self.read_marker().await?;
         has_moved.store(true, Ordering::SeqCst);
         let mut answer = WriteResponse::Unclear("no writer finished".to_owned());
         while let Some(ended) = writers.join_next().await {
@@ -305,7 +305,7 @@ impl ObjectCanary {
                 answer = ended.unwrap_or_else(|error| WriteResponse::Unclear(error.to_string()));
             }
         }
-        let after = self.read().await?;
+        let after = self.read_marker().await?;
         let landed = before != after;
         if !has_started && !landed {
             answer = WriteResponse::Unclear("no write was in flight when the fence moved".to_owned());
@@ -313,7 +313,7 @@ impl ObjectCanary {
         Ok(RaceResult { landed_by_activation: false, landed, answer })
     }
 
-    async fn read(&self) -> Result<Option<String>, BackendError> {
+    async fn read_marker(&self) -> Result<Option<String>, BackendError> {
         let object = self.api.get_opt(&self.name).await.map_err(|error| canary_error(&error))?;
         Ok(object.and_then(|object| object.data?.get("marker").cloned()))
     }
@@ -329,6 +329,20 @@ impl ObjectCanary {
             Some(_) => Ok(()),
             None => self.stamp("", "").await,
         }
+    }
+
+    async fn clear(&mut self) -> Result<(), BackendError> {
+        self.remove().await?;
+        self.epoch = 0;
+        self.owner = (0, None);
+        self.stamped = None;
+        // An unstamped object is unguarded, so start with a fence that has no holder.
+        self.stamp("", "").await
+    }
+
+    async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), BackendError> {
+        let write = Write { kind: WriteKind::Upsert, claim, via: Via::Own, marker };
+        self.try_write(write).await.map(drop)
     }
 }
 
@@ -346,55 +360,4 @@ fn canary_error(error: &kube::Error) -> BackendError {
     super::api_servers::api_error("the canary", error)
 }
 
-impl Canary for ObjectCanary {
-    fn reset(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
-        async move {
-            self.remove().await?;
-            self.epoch = 0;
-            self.owner = (0, None);
-            self.stamped = None;
-            // An unstamped object is unguarded, so start with a fence that has no holder.
-            self.stamp("", "").await
-        }
-        .boxed()
-    }
-
-    fn activate(
-        &mut self,
-        epoch: u64,
-        holder: Option<&'static str>,
-    ) -> BoxFuture<'_, Result<(), BackendError>> {
-        async move { self.move_fence(epoch, holder).await }.boxed()
-    }
-
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        async move {
-            let write = Write {
-                kind: WriteKind::Upsert,
-                claim,
-                via: crate::boundary::proof::script::Via::Own,
-                marker,
-            };
-            self.try_write(&write).await.map(drop)
-        }
-        .boxed()
-    }
-
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
-        async move { self.try_write(&write).await }.boxed()
-    }
-
-    fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>> {
-        async move { self.read().await }.boxed()
-    }
-
-    fn race<'a>(
-        &'a mut self,
-        old: &'a Claim,
-        next: (u64, &'static str),
-        _: Race,
-        marker: &'a str,
-    ) -> BoxFuture<'a, Result<RaceResult, BackendError>> {
-        async move { self.run_race(old, next, marker).await }.boxed()
-    }
-}
+impl_canary!(ObjectCanary);

@@ -21,10 +21,9 @@ use crate::{
     api::{GuardMode, WriteBoundary},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, forward_methods},
         error::BackendError,
         fence::{Activation, Owner},
-        proof::Examination,
         report::{ExamineError, Report},
     },
     verdict::coverage::{GuardId, Permissions},
@@ -133,6 +132,8 @@ impl MySql {
 }
 
 impl Backend for MySql {
+    forward_methods!(examine, follow);
+
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         self.read_fence().err_into().boxed()
     }
@@ -141,19 +142,8 @@ impl Backend for MySql {
         self.run_activation(owner).err_into().boxed()
     }
 
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
-    }
-
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
         examine(&self.context, self.has_database_epochs, request).boxed()
-    }
-
-    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        self.follow_with_polls(on_change, Arc::new(|_| {}))
     }
 
     fn follow_with_polls(

@@ -25,10 +25,9 @@ use crate::{
     api::{ConnectionSpec, GuardMode, RedisBoundary},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback},
+        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, forward_methods},
         error::BackendError,
         fence::{Activation, Fence, Owner},
-        proof::Examination,
         report::{ExamineError, KeepPartial, Report},
     },
     epoch::{Epoch, Holder},
@@ -362,19 +361,14 @@ pub(super) fn fence(state: &FenceState) -> Option<Fence> {
 }
 
 impl Backend for Redis {
+    forward_methods!(examine, follow);
+
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
-        self.observe_fence().map_err(RedisFailure::into_backend).boxed()
+        self.observe_fence().err_into().boxed()
     }
 
     fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
-        self.move_fence(owner, false).map_err(RedisFailure::into_backend).boxed()
-    }
-
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
+        self.move_fence(owner, false).err_into().boxed()
     }
 
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
@@ -386,10 +380,6 @@ impl Backend for Redis {
                 }
             }
         })
-    }
-
-    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        self.follow_with_polls(on_change, Arc::new(drop))
     }
 
     /// Polls the server, which may admit no owner after a restart or promotion until the next activation.

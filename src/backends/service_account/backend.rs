@@ -7,14 +7,15 @@ use super::{
     role::{FenceRole, retry_on_conflict},
 };
 use crate::boundary::{
-    backend::{Backend, ChangeCallback, ExamineRequest, Handover, Observation},
+    backend::{Backend, ChangeCallback, ExamineRequest, Handover, Observation, forward_methods},
     error::BackendError,
     fence::{Activation, Owner},
-    proof::Examination,
     report::{ExamineError, Report},
 };
 
 impl Backend for AccountGuard {
+    forward_methods!(examine);
+
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         Box::pin(async move {
             let Some(account) = self.enrolment().await? else { return Ok(Observation::default()) };
@@ -44,13 +45,6 @@ impl Backend for AccountGuard {
         is_contract_withdrawn: bool,
     ) -> BoxFuture<'a, Result<Handover, BackendError>> {
         retry_on_conflict(move || self.advance(owner, is_contract_withdrawn)).boxed()
-    }
-
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
     }
 
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {

@@ -75,6 +75,50 @@ pub trait Canary: Send {
     ) -> BoxFuture<'a, Result<RaceResult, BackendError>>;
 }
 
+/// Implements [`Canary`] for a type with the async methods `clear`, `move_fence`, `hold_open`, `try_write`,
+/// `read_marker` and `run_race`. Their errors must convert to [`BackendError`].
+macro_rules! impl_canary {
+    ($canary:ty) => {
+        const _: () = {
+            use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+            type Pending<'a, T> = BoxFuture<'a, Result<T, $crate::boundary::error::BackendError>>;
+
+            impl $crate::boundary::proof::run::Canary for $canary {
+                fn reset(&mut self) -> Pending<'_, ()> {
+                    self.clear().err_into().boxed()
+                }
+
+                fn activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Pending<'_, ()> {
+                    self.move_fence(epoch, holder).err_into().boxed()
+                }
+
+                fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> Pending<'a, ()> {
+                    self.hold_open(claim, marker).err_into().boxed()
+                }
+
+                fn write<'a>(&'a mut self, write: Write<'a>) -> Pending<'a, WriteResponse> {
+                    self.try_write(write).err_into().boxed()
+                }
+
+                fn stored(&mut self) -> Pending<'_, Option<String>> {
+                    self.read_marker().err_into().boxed()
+                }
+
+                fn race<'a>(
+                    &'a mut self,
+                    old: &'a Claim,
+                    next: (u64, &'static str),
+                    race: Race,
+                    marker: &'a str,
+                ) -> Pending<'a, RaceResult> {
+                    self.run_race(old, next, race, marker).err_into().boxed()
+                }
+            }
+        };
+    };
+}
+pub(crate) use impl_canary;
+
 /// Evaluates the response to a write, given the markers stored before and after it.
 pub fn evaluate_write(
     expect: Expect,

@@ -1,7 +1,5 @@
 //! Runs the script of a proof on a table of the operator's own, behind the same triggers.
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
-
 use super::probes::set_claim;
 use crate::{
     api::{Contract, WritesPerEpoch},
@@ -25,7 +23,7 @@ use crate::{
         error::BackendError,
         proof::{
             ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeResults, Profile,
-            run::{self, Canary, RaceResult, Write, WriteResponse},
+            run::{self, RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Step, Via, WriteKind, script},
         },
     },
@@ -107,7 +105,7 @@ impl MySqlCanary<'_> {
     /// on a full disk, MariaDB cannot recover from a crash that follows.
     async fn clear(&mut self) -> Result<()> {
         self.reset_fence().await?;
-        if self.marker().await?.is_some() {
+        if self.read_marker().await?.is_some() {
             let claim = set_claim(Some(&self.new_owner(1).await?));
             match self.control.run(&format!("{claim}; delete from {}", self.table.quoted())).await {
                 // The probes report a guard that refuses its owner.
@@ -169,19 +167,19 @@ impl MySqlCanary<'_> {
         Ok(true)
     }
 
-    async fn must_activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<()> {
+    async fn move_fence(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<()> {
         if self.try_activate(epoch, holder).await? {
             return Ok(());
         }
         Err(BackendError::Unreachable("another session holds the canary's fence".to_owned()).into())
     }
 
-    async fn marker(&mut self) -> Result<Option<String>> {
+    async fn read_marker(&mut self) -> Result<Option<String>> {
         let rows = self.control.query(&format!("select marker from {}", self.table.quoted())).await?;
         Ok(rows.first().map(|row| row.text(0)))
     }
 
-    async fn attempt(&mut self, write: Write<'_>) -> Result<WriteResponse> {
+    async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse> {
         let marker = literal(write.marker);
         if write.via == Via::HeldOpen {
             return classify(
@@ -214,15 +212,15 @@ impl MySqlCanary<'_> {
         };
         self.held.run(&format!("{claim}; {begin}")).await?;
         let has_returned = self.try_activate(next.0, Some(next.1)).await?;
-        let had_landed = self.marker().await?.as_deref() == Some(marker);
+        let had_landed = self.read_marker().await?.as_deref() == Some(marker);
         let answer = match self.held.run(&finish).await {
             Err(Error::Server { number: ROW_CHANGED, message }) => WriteResponse::Rejected(message),
             result => classify(result)?,
         };
         self.held.run("rollback").await?;
-        let landed = self.marker().await?.as_deref() == Some(marker);
+        let landed = self.read_marker().await?.as_deref() == Some(marker);
         if !has_returned {
-            self.must_activate(next.0, Some(next.1)).await?;
+            self.move_fence(next.0, Some(next.1)).await?;
         }
         Ok(RaceResult {
             landed_by_activation: if has_returned { had_landed } else { landed },
@@ -233,7 +231,7 @@ impl MySqlCanary<'_> {
 
     /// Moves the fence, and returns the claim that it admits.
     async fn new_owner(&mut self, epoch: u64) -> Result<String> {
-        self.must_activate(epoch, Some("probe")).await?;
+        self.move_fence(epoch, Some("probe")).await?;
         let made =
             Claim::Made { foreign: false, epoch: epoch.to_string(), holder: "probe".into(), sequence: 0 };
         Ok(self.claim(&made).unwrap_or_default())
@@ -320,6 +318,17 @@ impl MySqlCanary<'_> {
         }
         Ok(())
     }
+
+    async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<()> {
+        // Prepared, so that a plan that was made before the activation is used after it.
+        let sql = format!(
+            "{}; prepare held from '{}'; set @marker = {}; execute held using @marker",
+            set_claim(self.claim(claim).as_deref()),
+            Self::upsert(&self.table, "?"),
+            literal(marker)
+        );
+        self.held.run(&sql).await
+    }
 }
 
 /// Only the guard's own two errors are a refusal.
@@ -332,43 +341,4 @@ fn classify(result: Result<()>) -> Result<WriteResponse> {
     }
 }
 
-type Pending<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
-
-impl Canary for MySqlCanary<'_> {
-    fn reset(&mut self) -> Pending<'_, ()> {
-        self.clear().err_into().boxed()
-    }
-
-    fn activate(&mut self, epoch: u64, holder: Option<&'static str>) -> Pending<'_, ()> {
-        self.must_activate(epoch, holder).err_into().boxed()
-    }
-
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> Pending<'a, ()> {
-        // Prepared, so that a plan that was made before the activation is used after it.
-        let sql = format!(
-            "{}; prepare held from '{}'; set @marker = {}; execute held using @marker",
-            set_claim(self.claim(claim).as_deref()),
-            Self::upsert(&self.table, "?"),
-            literal(marker)
-        );
-        async move { Ok(self.held.run(&sql).await?) }.boxed()
-    }
-
-    fn write<'a>(&'a mut self, write: Write<'a>) -> Pending<'a, WriteResponse> {
-        self.attempt(write).err_into().boxed()
-    }
-
-    fn stored(&mut self) -> Pending<'_, Option<String>> {
-        self.marker().err_into().boxed()
-    }
-
-    fn race<'a>(
-        &'a mut self,
-        old: &'a Claim,
-        next: (u64, &'static str),
-        race: Race,
-        marker: &'a str,
-    ) -> Pending<'a, RaceResult> {
-        self.run_race(old, next, race, marker).err_into().boxed()
-    }
-}
+impl_canary!(MySqlCanary<'_>);

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use futures::{FutureExt, future::BoxFuture};
 use tokio::time::Instant;
 
 use super::{
@@ -31,6 +31,7 @@ use crate::{
         access::ConnectionSource,
         backend::{
             Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+            forward_methods,
         },
         error::BackendError,
         fence::{Activation, Owner},
@@ -278,6 +279,8 @@ impl Conditional {
 }
 
 impl Backend for Conditional {
+    forward_methods!(examine, report, follow);
+
     /// Reports no fence. The fences are in the application's rows, where a writer can set them to any value.
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         futures::future::ready(Ok(Observation::default())).boxed()
@@ -290,27 +293,12 @@ impl Backend for Conditional {
         futures::future::ready(Err(BackendError::Refused(reason.to_owned()))).boxed()
     }
 
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
-    }
-
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
-        self.queue_report(request, Urgency::Routine).flatten().boxed()
-    }
-
     fn queue_report<'a>(
         &'a self,
         _: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedReport<'a>> {
         self.database.queue_examination(urgency, |since| self.run_examination(since)).boxed()
-    }
-
-    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        self.follow_with_polls(on_change, Arc::new(drop))
     }
 
     fn follow_with_polls(

@@ -4,10 +4,10 @@
 use std::{
     collections::HashMap,
     error::Error,
+    future::{Ready, ready},
     time::{Duration, Instant},
 };
 
-use futures::{FutureExt, future::BoxFuture};
 use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::types::{Format, FromSql, IsNull, ToSql, Type, private::BytesMut, to_sql_checked};
 
@@ -18,7 +18,7 @@ use crate::{
     boundary::{
         error::BackendError,
         proof::{
-            run::{Canary, RaceResult, Write, WriteResponse},
+            run::{RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Via},
         },
     },
@@ -243,7 +243,7 @@ impl<'a> RowCanary<'a> {
         Self::finish(&self.writing, execution, false).await
     }
 
-    async fn reset_row(&self) -> Result<(), BackendError> {
+    async fn clear(&self) -> Result<(), BackendError> {
         let sql = format!(
             "update {} set {} where {} = $1",
             self.table,
@@ -365,6 +365,41 @@ impl<'a> RowCanary<'a> {
             answer,
         })
     }
+
+    /// Does nothing: only an owner's write raises the row's fence.
+    #[expect(clippy::unused_self, reason = "the signature is that of every canary")]
+    fn move_fence(&self, _: u64, _: Option<&str>) -> Ready<Result<(), BackendError>> {
+        ready(Ok(()))
+    }
+
+    async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), BackendError> {
+        let payload = self.payload(marker)?;
+        self.write_in_transaction(&self.open, claim, payload).await.map(drop)
+    }
+
+    async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, BackendError> {
+        let payload = self.payload(write.marker)?;
+        match write.via {
+            Via::AfterRemoval => self.after_removal(write.claim, payload).await,
+            Via::HeldOpen => self.write_in_transaction(&self.open, write.claim, payload).await,
+            Via::Own | Via::Reused => self.write_in_transaction(&self.writing, write.claim, payload).await,
+        }
+    }
+
+    async fn run_race(
+        &mut self,
+        old: &Claim,
+        next: (u64, &'static str),
+        race: Race,
+        marker: &str,
+    ) -> Result<RaceResult, BackendError> {
+        let next =
+            Claim::Made { foreign: false, epoch: next.0.to_string(), holder: next.1.to_owned(), sequence: 1 };
+        match race {
+            Race::HasWritten => self.race_written(old, &next, marker).await,
+            Race::HasBegun => self.race_begun(old, &next, marker).await,
+        }
+    }
 }
 
 /// A race in which the next owner could not write is inconclusive.
@@ -409,61 +444,4 @@ pub(super) fn parameter_values(
     values
 }
 
-impl Canary for RowCanary<'_> {
-    fn reset(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
-        async move { self.reset_row().await }.boxed()
-    }
-
-    fn activate(&mut self, _: u64, _: Option<&'static str>) -> BoxFuture<'_, Result<(), BackendError>> {
-        // Only an owner's write raises the row's fence.
-        futures::future::ready(Ok(())).boxed()
-    }
-
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        async move {
-            let payload = self.payload(marker)?;
-            self.write_in_transaction(&self.open, claim, payload).await.map(drop)
-        }
-        .boxed()
-    }
-
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
-        async move {
-            let payload = self.payload(write.marker)?;
-            match write.via {
-                Via::AfterRemoval => self.after_removal(write.claim, payload).await,
-                Via::HeldOpen => self.write_in_transaction(&self.open, write.claim, payload).await,
-                Via::Own | Via::Reused => {
-                    self.write_in_transaction(&self.writing, write.claim, payload).await
-                }
-            }
-        }
-        .boxed()
-    }
-
-    fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>> {
-        async move { self.read_marker().await }.boxed()
-    }
-
-    fn race<'a>(
-        &'a mut self,
-        old: &'a Claim,
-        next: (u64, &'static str),
-        race: Race,
-        marker: &'a str,
-    ) -> BoxFuture<'a, Result<RaceResult, BackendError>> {
-        async move {
-            let next = Claim::Made {
-                foreign: false,
-                epoch: next.0.to_string(),
-                holder: next.1.to_owned(),
-                sequence: 1,
-            };
-            match race {
-                Race::HasWritten => self.race_written(old, &next, marker).await,
-                Race::HasBegun => self.race_begun(old, &next, marker).await,
-            }
-        }
-        .boxed()
-    }
-}
+impl_canary!(RowCanary<'_>);

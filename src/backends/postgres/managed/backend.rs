@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use futures::{FutureExt, future::BoxFuture};
 
 use super::audit::GuardAuditor;
 use crate::{
@@ -24,11 +24,12 @@ use crate::{
         access::{ConnectionSource, Connector},
         backend::{
             Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+            forward_methods,
         },
         blocked::{BlockedActivations, DEFAULT_PATIENCE},
         error::BackendError,
         fence::{Activation, Owner},
-        proof::{ClaimForm, Examination, GuardScope, Profile},
+        proof::{ClaimForm, GuardScope, Profile},
         report::{ExamineError, Report},
     },
 };
@@ -234,6 +235,8 @@ pub(in crate::backends::postgres) fn script_template(
 }
 
 impl Backend for Postgres {
+    forward_methods!(examine, report, follow);
+
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         self.read_fence().boxed()
     }
@@ -242,27 +245,12 @@ impl Backend for Postgres {
         self.run_activation(owner.epoch, owner.holder.as_ref()).boxed()
     }
 
-    fn examine<'a>(
-        &'a self,
-        request: &'a ExamineRequest,
-    ) -> BoxFuture<'a, Result<Examination, BackendError>> {
-        self.report(request).map_ok(|report| report.examination).map_err(ExamineError::into_inner).boxed()
-    }
-
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
-        self.queue_report(request, Urgency::Routine).flatten().boxed()
-    }
-
     fn queue_report<'a>(
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedReport<'a>> {
         self.database.queue_examination(urgency, |since| self.run_examination(request, since)).boxed()
-    }
-
-    fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {
-        self.follow_with_polls(on_change, Arc::new(drop))
     }
 
     fn follow_with_polls(

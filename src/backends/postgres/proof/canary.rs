@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use futures::{FutureExt, future::BoxFuture};
 use postgres_protocol::escape::escape_literal;
 
 use super::takes;
@@ -21,7 +20,7 @@ use crate::{
         error::BackendError,
         proof::{
             Outcome, Probe, ProbeResults, Profile,
-            run::{self, Canary, RaceResult, Write, WriteResponse},
+            run::{self, RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Step, Via, WriteKind, script},
         },
     },
@@ -84,7 +83,7 @@ impl<'a> PostgresCanary<'a> {
         match self.template.epochs {
             Epochs::Operator => {}
             Epochs::Tokens => {
-                self.reset().await?;
+                self.clear().await?;
                 answers.extend(takes::on_canary(self.control, &self.template, self.writer).await?);
             }
             Epochs::Database => self.probe_keys(answers).await?,
@@ -205,7 +204,7 @@ impl<'a> PostgresCanary<'a> {
         Ok(row.map(|row| row.get(0)))
     }
 
-    async fn run_race(
+    async fn race_activation(
         &self,
         old: &Claim,
         next: (u64, &'static str),
@@ -291,6 +290,65 @@ impl<'a> PostgresCanary<'a> {
             Err(BackendError::TimedOut(LOCK_WAIT_TIMEOUT))
         })
     }
+
+    pub(crate) async fn clear(&mut self) -> Result<(), BackendError> {
+        let reset = format!(
+            "begin isolation level read committed; select {}(); commit",
+            self.template.names.object("reset")
+        );
+        self.control.run(&reset).await
+    }
+
+    async fn move_fence(&mut self, epoch: u64, holder: Option<&'static str>) -> Result<(), BackendError> {
+        self.control.run(&self.activation(epoch, holder)).await?;
+        self.record_issued(epoch, holder).await
+    }
+
+    async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), BackendError> {
+        let claim = escape_literal(&self.claim(claim).unwrap_or_default());
+        // Prepared, so that a plan that was made before the activation is used after it.
+        let table = self.template.names.object("thing");
+        let prepare = format!(
+            "prepare held(text) as insert into {table} values (1, $1) on conflict (id) do \
+                         update set marker = excluded.marker"
+        );
+        let write = format!("execute held({})", escape_literal(marker));
+        self.held_open.run(&format!("set fencedlock.claim = {claim}; {prepare}")).await?;
+        self.held_open.run(&format!("begin; {} {write}; commit", self.set_role())).await
+    }
+
+    async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, BackendError> {
+        if write.via == Via::AfterRemoval {
+            return Ok(WriteResponse::Unclear(
+                "this probe does not apply to a guard that checks deletions".to_owned(),
+            ));
+        }
+        if write.via == Via::HeldOpen {
+            let held = format!("execute held({})", escape_literal(write.marker));
+            let answer = self.run_as_writer(&self.held_open, "begin", &held, "commit").await?;
+            self.held_open.run("deallocate all; reset fencedlock.claim").await?;
+            return Ok(answer);
+        }
+        let set = if write.via == Via::Own {
+            Self::set_claim(self.claim(write.claim).as_deref())
+        } else {
+            String::new()
+        };
+        let statement = self.statement(write.kind, write.marker);
+        self.run_as_writer(&self.writing, &format!("begin; {set}"), &statement, "commit").await
+    }
+
+    async fn run_race(
+        &mut self,
+        old: &Claim,
+        next: (u64, &'static str),
+        race: Race,
+        marker: &str,
+    ) -> Result<RaceResult, BackendError> {
+        let raced = self.race_activation(old, next, race, marker).await?;
+        self.record_issued(next.0, Some(next.1)).await?;
+        Ok(raced)
+    }
 }
 
 /// Adapts a step for a writer role that needs no claim: drops a write that has none for this lock, and counts
@@ -316,83 +374,4 @@ fn classify(refused: Option<CaughtError>) -> WriteResponse {
     }
 }
 
-impl Canary for PostgresCanary<'_> {
-    fn reset(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
-        let reset = format!(
-            "begin isolation level read committed; select {}(); commit",
-            self.template.names.object("reset")
-        );
-        async move { self.control.run(&reset).await }.boxed()
-    }
-
-    fn activate(
-        &mut self,
-        epoch: u64,
-        holder: Option<&'static str>,
-    ) -> BoxFuture<'_, Result<(), BackendError>> {
-        async move {
-            self.control.run(&self.activation(epoch, holder)).await?;
-            self.record_issued(epoch, holder).await
-        }
-        .boxed()
-    }
-
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        async move {
-            let claim = escape_literal(&self.claim(claim).unwrap_or_default());
-            // Prepared, so that a plan that was made before the activation is used after it.
-            let table = self.template.names.object("thing");
-            let prepare = format!(
-                "prepare held(text) as insert into {table} values (1, $1) on conflict (id) do \
-                         update set marker = excluded.marker"
-            );
-            let write = format!("execute held({})", escape_literal(marker));
-            self.held_open.run(&format!("set fencedlock.claim = {claim}; {prepare}")).await?;
-            self.held_open.run(&format!("begin; {} {write}; commit", self.set_role())).await
-        }
-        .boxed()
-    }
-
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
-        async move {
-            if write.via == Via::AfterRemoval {
-                return Ok(WriteResponse::Unclear(
-                    "this probe does not apply to a guard that checks deletions".to_owned(),
-                ));
-            }
-            if write.via == Via::HeldOpen {
-                let held = format!("execute held({})", escape_literal(write.marker));
-                let answer = self.run_as_writer(&self.held_open, "begin", &held, "commit").await?;
-                self.held_open.run("deallocate all; reset fencedlock.claim").await?;
-                return Ok(answer);
-            }
-            let set = if write.via == Via::Own {
-                Self::set_claim(self.claim(write.claim).as_deref())
-            } else {
-                String::new()
-            };
-            let statement = self.statement(write.kind, write.marker);
-            self.run_as_writer(&self.writing, &format!("begin; {set}"), &statement, "commit").await
-        }
-        .boxed()
-    }
-
-    fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>> {
-        async move { self.read_marker().await }.boxed()
-    }
-
-    fn race<'a>(
-        &'a mut self,
-        old: &'a Claim,
-        next: (u64, &'static str),
-        race: Race,
-        marker: &'a str,
-    ) -> BoxFuture<'a, Result<RaceResult, BackendError>> {
-        async move {
-            let raced = self.run_race(old, next, race, marker).await?;
-            self.record_issued(next.0, Some(next.1)).await?;
-            Ok(raced)
-        }
-        .boxed()
-    }
-}
+impl_canary!(PostgresCanary<'_>);

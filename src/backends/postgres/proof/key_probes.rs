@@ -6,7 +6,7 @@ use crate::{
     backends::postgres::{connection::catch, guard::names::SWEEP},
     boundary::{
         error::BackendError,
-        proof::{Outcome, Probe, ProbeFailure, ProbeResults, run::Canary, script::WriteKind},
+        proof::{Outcome, Probe, ProbeFailure, ProbeResults, script::WriteKind},
     },
 };
 
@@ -15,7 +15,7 @@ const OTHER_KEY: &str = "2";
 
 impl PostgresCanary<'_> {
     pub(crate) async fn probe_keys(&mut self, answers: &mut ProbeResults) -> Result<(), BackendError> {
-        self.reset().await?;
+        self.clear().await?;
         let write = self.statement(WriteKind::Upsert, "keys");
         let stale_ticket = self.take_key(Some(0), ROW_KEY);
         answers

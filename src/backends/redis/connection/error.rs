@@ -204,16 +204,18 @@ impl RedisFailure {
         }
     }
 
-    pub(crate) fn into_backend(self) -> BackendError {
-        self.to_backend()
-    }
-
     pub(crate) fn into_examine_error(self) -> ExamineError {
         if self.voids_proof() {
-            ExamineError::VoidsProof(self.into_backend())
+            ExamineError::VoidsProof(self.to_backend())
         } else {
-            ExamineError::Inconclusive(self.into_backend())
+            ExamineError::Inconclusive(self.to_backend())
         }
+    }
+}
+
+impl From<RedisFailure> for BackendError {
+    fn from(failure: RedisFailure) -> Self {
+        failure.to_backend()
     }
 }
 

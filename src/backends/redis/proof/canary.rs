@@ -3,7 +3,6 @@
 
 use std::time::{Duration, Instant};
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use redis::Value;
 
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
     boundary::{
         error::BackendError,
         proof::{
-            run::{Canary, RaceResult, Write, WriteResponse},
+            run::{RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Via, WriteKind},
         },
     },
@@ -90,7 +89,11 @@ impl<'a> RedisCanary<'a> {
         sha256(&format!("{}{holder}", self.secret))
     }
 
-    async fn move_fence(
+    async fn move_fence(&mut self, epoch: u64, holder: Option<&str>) -> Result<(), RedisFailure> {
+        self.move_fence_with(epoch, holder, &[]).await
+    }
+
+    async fn move_fence_with(
         &mut self,
         epoch: u64,
         holder: Option<&str>,
@@ -109,7 +112,7 @@ impl<'a> RedisCanary<'a> {
 
     /// Activates `epoch` and returns its user's rules. The real owner has the same permissions on other keys.
     pub(crate) async fn rules(&mut self, epoch: u64) -> Result<Option<UserRules>, RedisFailure> {
-        self.move_fence(epoch, Some("template"), &[]).await?;
+        self.move_fence(epoch, Some("template")).await?;
         let state = watch_fence(&mut self.operator_session, &self.config.guard(), Some(epoch)).await?;
         unwatch(&mut self.operator_session).await?;
         Ok(state.rules)
@@ -163,12 +166,12 @@ impl<'a> RedisCanary<'a> {
             for command in [args(["MULTI"]), self.command(WriteKind::Upsert, marker)] {
                 session.query::<Value>(&command).await?;
             }
-            self.move_fence(next.0, Some(next.1), &[]).await?;
-            let landed_by_activation = self.read().await?.as_deref() == Some(marker);
+            self.move_fence(next.0, Some(next.1)).await?;
+            let landed_by_activation = self.read_marker().await?.as_deref() == Some(marker);
             let answer = classify_reply(session.try_query::<Value>(&args(["EXEC"])).await);
             return Ok(RaceResult {
                 landed_by_activation,
-                landed: self.read().await?.as_deref() == Some(marker),
+                landed: self.read_marker().await?.as_deref() == Some(marker),
                 answer,
             });
         }
@@ -176,7 +179,7 @@ impl<'a> RedisCanary<'a> {
         let blocking = args(["BLMOVE", &source, &target, "LEFT", "LEFT", "4"]);
         let waiting = tokio::spawn(async move { session.try_query::<Value>(&blocking).await });
         self.wait_until_blocked().await?;
-        self.move_fence(next.0, Some(next.1), &[args(["RPUSH", &source, marker])]).await?;
+        self.move_fence_with(next.0, Some(next.1), &[args(["RPUSH", &source, marker])]).await?;
         let ended = waiting.await.map_err(|error| RedisFailure::unreachable(error.to_string()))?;
         let moved: u32 = self.operator_session.query(&args(["DEL", &target])).await?;
         self.operator_session.query::<u32>(&args(["DEL", &source])).await?;
@@ -199,8 +202,32 @@ impl<'a> RedisCanary<'a> {
         Err(BackendError::TimedOut(COMMAND_TIMEOUT).into())
     }
 
-    async fn read(&mut self) -> Result<Option<String>, RedisFailure> {
+    async fn read_marker(&mut self) -> Result<Option<String>, RedisFailure> {
         self.operator_session.query(&args(["GET", &self.config.names.key(MARKER_KEY)])).await
+    }
+
+    async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<(), RedisFailure> {
+        let mut session = self.log_in(claim).await?;
+        session.query::<Value>(&self.command(WriteKind::Upsert, marker)).await?;
+        self.open = Some(session);
+        Ok(())
+    }
+
+    async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse, RedisFailure> {
+        let command = self.command(write.kind, write.marker);
+        if write.via == Via::HeldOpen
+            && let Some(mut session) = self.open.take()
+        {
+            let held = classify_reply(session.try_query(&command).await);
+            if !matches!(held, WriteResponse::Rejected(_)) {
+                return Ok(held);
+            }
+        }
+        // A client whose connection was closed opens another one.
+        Ok(match self.log_in(write.claim).await {
+            Ok(mut session) => classify_reply(session.try_query(&command).await),
+            Err(error) => classify_reply(Err(error)),
+        })
     }
 }
 
@@ -221,61 +248,4 @@ fn classify_reply(reply: Result<Value, DriverError>) -> WriteResponse {
     }
 }
 
-impl Canary for RedisCanary<'_> {
-    fn reset(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
-        self.clear().map_err(RedisFailure::into_backend).boxed()
-    }
-
-    fn activate(
-        &mut self,
-        epoch: u64,
-        holder: Option<&'static str>,
-    ) -> BoxFuture<'_, Result<(), BackendError>> {
-        self.move_fence(epoch, holder, &[]).map_err(RedisFailure::into_backend).boxed()
-    }
-
-    fn open<'a>(&'a mut self, claim: &'a Claim, marker: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
-        async move {
-            let mut session = self.log_in(claim).await?;
-            session.query::<Value>(&self.command(WriteKind::Upsert, marker)).await?;
-            self.open = Some(session);
-            Ok(())
-        }
-        .map_err(RedisFailure::into_backend)
-        .boxed()
-    }
-
-    fn write<'a>(&'a mut self, write: Write<'a>) -> BoxFuture<'a, Result<WriteResponse, BackendError>> {
-        async move {
-            let command = self.command(write.kind, write.marker);
-            if write.via == Via::HeldOpen
-                && let Some(mut session) = self.open.take()
-            {
-                let held = classify_reply(session.try_query(&command).await);
-                if !matches!(held, WriteResponse::Rejected(_)) {
-                    return Ok(held);
-                }
-            }
-            // A client whose connection was closed opens another one.
-            Ok(match self.log_in(write.claim).await {
-                Ok(mut session) => classify_reply(session.try_query(&command).await),
-                Err(error) => classify_reply(Err(error)),
-            })
-        }
-        .boxed()
-    }
-
-    fn stored(&mut self) -> BoxFuture<'_, Result<Option<String>, BackendError>> {
-        self.read().map_err(RedisFailure::into_backend).boxed()
-    }
-
-    fn race<'a>(
-        &'a mut self,
-        old: &'a Claim,
-        next: (u64, &'static str),
-        race: Race,
-        marker: &'a str,
-    ) -> BoxFuture<'a, Result<RaceResult, BackendError>> {
-        self.run_race(old, next, race, marker).map_err(RedisFailure::into_backend).boxed()
-    }
-}
+impl_canary!(RedisCanary<'_>);
