@@ -28,8 +28,9 @@ use crate::{
     api::{GuardMode, LimitName, conditions::reason},
     boundary::{
         backend::{ExamineRequest, MovedBy},
-        proof::{Bypass, Examination, NamedLimit, ProbeResults, limit_detail},
-        report::{ExamineError, KeepPartial, Report},
+        proof::{Bypass, Examination, NamedLimit, ProbeResults},
+        report::{ExamineError, Report},
+        sql_rules,
     },
     util::text::and_more,
 };
@@ -59,12 +60,7 @@ pub(super) async fn examine(
             Ok(Report { voids_proof: true, unproven_reason: Some(reason::NOT_SUPPORTED), ..report })
         }
         Err(error) => {
-            // A fence that differs from the owner must be raised, even if another check failed.
-            let fence = report.examination.fence.as_ref();
-            let differs = fence
-                .zip(request.owner.as_ref())
-                .is_some_and(|(fence, owner)| (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder));
-            let keep = if differs { KeepPartial::Always } else { KeepPartial::OnlyFindings { has_guard } };
+            let keep = sql_rules::keep_partial(request, &report.examination, has_guard);
             report.interrupted(error.into(), keep)
         }
     }
@@ -120,11 +116,7 @@ impl Examiner<'_> {
         if template.mode == GuardMode::Enforce {
             self.probe().await?;
         }
-        // Added last: an interrupted examination that would drop a limit voids the proof.
-        if template.has_keys {
-            let name = LimitName::TicketOrderNotChecked;
-            self.report.examination.limits.push(NamedLimit { name, detail: limit_detail(name).to_owned() });
-        }
+        self.report.examination.limits.extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
         Ok(())
     }
 
@@ -135,10 +127,9 @@ impl Examiner<'_> {
         self.report.voids_proof =
             installed.tables.iter().any(|table| installed.needs_upgrade(template, &table.name));
         installed.require_complete()?;
-        let mut altered = installed.alterations(template);
-        if self.request.is_known && !installed.has_guard() {
-            altered.insert(0, format!("the fence of {} is missing from this server", template.boundary));
-        }
+        let missing =
+            sql_rules::missing_guard(self.request, installed.has_guard(), &template.boundary, "server");
+        let altered: Vec<_> = missing.into_iter().chain(installed.alterations(template)).collect();
         let is_outdated =
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
         self.report.voids_proof |=
@@ -239,9 +230,7 @@ impl Examiner<'_> {
         let last_claim = observed::last_claim(session, template).await?;
         self.report.last_claim_at = last_claim.as_ref().map(|last| last.at);
         if template.has_other_writers() && !observed::is_claim_seen(session, template).await? {
-            let detail = "no user in spec.mysql.writerUsers has written with a valid claim yet, so the workers may \
-                          be writing without one as a user in sharedWith: run a worker once";
-            examination.limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail: detail.to_owned() });
+            examination.limits.push(sql_rules::no_claim_seen("user", "spec.mysql.writerUsers"));
         }
         if template.mode == GuardMode::Observe {
             examination.last_refused = observed::last(session, template).await?;

@@ -30,6 +30,7 @@ use crate::{
         proof::{OtherGuard, ProbeResults},
         recent::RecentReads,
         report::ExamineError,
+        sql_rules::POLL_PERIOD,
         weak_map::WeakMap,
     },
     verdict::coverage::Permissions,
@@ -43,7 +44,7 @@ const MAX_DEFERRAL: Duration = Duration::from_secs(5);
 const MAX_TAKEOVER_TIME: Duration = Duration::from_secs(15);
 /// How long the results of a canary, and the permissions of writer roles, are shared. It is the period of the checks,
 /// within which a change goes unnoticed anyway.
-const MAX_RESULT_AGE: Duration = super::monitor::poll::PERIOD;
+const MAX_RESULT_AGE: Duration = POLL_PERIOD;
 /// How long an activation waits for its turn to install. After a longer wait, its timeout could cancel the installation.
 const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(4);
 

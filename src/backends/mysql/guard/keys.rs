@@ -9,17 +9,16 @@ use super::{
     template::{SCHEMA, Template},
 };
 use crate::{
-    api::{KeyFences, ShortDuration},
+    api::KeyFences,
     backends::mysql::connection::{
         error::{Error, Result},
         quote::{list, literal},
         session::Session,
     },
-    boundary::{blocked, error::BackendError, fence::Activation},
+    boundary::{blocked, error::BackendError, fence::Activation, sql_rules},
     epoch::Epoch,
 };
 
-const DEFAULT_RETENTION: Duration = Duration::from_hours(24);
 /// The number of fences that one statement changes.
 const BATCH: usize = 1_000;
 /// The time after which one examination leaves the remaining work to the next.
@@ -135,7 +134,7 @@ async fn fence_out(context: &Context, session: &mut Session, statement: &str, is
 /// Deletes the fences that were neither taken nor extended within `keyRetention`.
 pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()> {
     let key = context.template.key();
-    let retention = context.spec.key_retention.map_or(DEFAULT_RETENTION, ShortDuration::get);
+    let retention = sql_rules::key_retention(context.spec.key_retention);
     let cutoff = format!("utc_timestamp() - interval {} second", retention.as_secs());
     let is_expired = format!(
         "k.guard = {key} and not (k.key_hash <=> unhex(sha2('', 256))) and k.taken_at < {cutoff} and not exists \

@@ -1,6 +1,6 @@
 //! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 
@@ -19,12 +19,10 @@ use crate::{
         backend::{Change, ChangeCallback, PollCallback},
         change_detector::Indicators,
         error::BackendError,
+        sql_rules::{POLL_PERIOD, POLL_TIMEOUT},
     },
     util::digest::hash,
 };
-
-const PERIOD: Duration = Duration::from_secs(10);
-const TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A digest of everything whose change calls for an examination at once.
 async fn state(
@@ -99,13 +97,13 @@ pub(crate) fn follow(
 ) -> impl Future<Output = ()> {
     let detector = context.shared.detectors.replace(context.template.id.clone(), Mutex::default());
     async move {
-        let mut ticks = tokio::time::interval(PERIOD);
+        let mut ticks = tokio::time::interval(POLL_PERIOD);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             let mut has_answered = false;
-            let result = tokio::time::timeout(TIMEOUT, check(&context, &mut has_answered)).await;
-            let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(TIMEOUT))));
+            let result = tokio::time::timeout(POLL_TIMEOUT, check(&context, &mut has_answered)).await;
+            let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(POLL_TIMEOUT))));
             let (state, indicators) = match result.map_err(BackendError::from) {
                 Ok(snapshot) => snapshot,
                 Err(BackendError::Refused(state)) => (state, Indicators::default()),

@@ -17,6 +17,7 @@ use crate::{
     boundary::{
         error::BackendError,
         proof::NamedLimit,
+        sql_rules,
         write_access::{IndirectWrite, WriteAccess},
     },
     util::text::and_more,
@@ -141,13 +142,8 @@ async fn sharing_writers(
 /// role in `sharedWith` would be `Enforced` beside an unused writer role.
 pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> Option<NamedLimit> {
     let is_seen = record.claim_seen == Some(template.layout.writers_hash());
-    (template.has_other_writers() && !is_seen).then(|| NamedLimit {
-        name: LimitName::NoClaimSeen,
-        detail:
-            "no role in spec.postgres.writerRoles has written with a valid claim yet, so the workers may \
-                 be writing without one as a role in sharedWith: run a worker once"
-                .to_owned(),
-    })
+    (template.has_other_writers() && !is_seen)
+        .then(|| sql_rules::no_claim_seen("role", "spec.postgres.writerRoles"))
 }
 
 /// A note that names the logins which may write shared tables, and which the guard refuses.

@@ -14,8 +14,6 @@ use crate::{
     boundary::{error::BackendError, write_access::IndirectWrite},
 };
 
-/// How long a key's fence is kept by default.
-pub(crate) const DEFAULT_RETENTION: Duration = Duration::from_hours(24);
 /// The number of fences that one transaction deletes. A take of one of them waits for its commit.
 const SWEEP_BATCH: i32 = 2_000;
 /// The time after which one examination leaves the remaining expired fences to the next.

@@ -9,7 +9,7 @@ use super::{
     backend::{Postgres, install_error},
 };
 use crate::{
-    api::{GuardMode, LimitName, ShortDuration},
+    api::GuardMode,
     backends::postgres::{
         audit::{
             bypass, server,
@@ -30,9 +30,10 @@ use crate::{
     boundary::{
         backend::{ExamineRequest, MovedBy},
         error::BackendError,
-        fence::{Activation, Fence},
-        proof::{Examination, NamedLimit, Outcome, Probe, ProbeResults, limit_detail},
-        report::{ExamineError, KeepPartial, Report},
+        fence::Activation,
+        proof::{Examination, Outcome, Probe, ProbeResults},
+        report::{ExamineError, Report},
+        sql_rules,
     },
     epoch::{Epoch, EpochFloor},
 };
@@ -95,11 +96,7 @@ impl Postgres {
         );
         let Err(error) = result.await else { return Ok(report) };
         report.voids_proof = contradicts_proof;
-        let keep = if fence_differs_from_owner(request, &report.examination) {
-            KeepPartial::Always
-        } else {
-            KeepPartial::OnlyFindings { has_guard }
-        };
+        let keep = sql_rules::keep_partial(request, &report.examination, has_guard);
         report.interrupted(error, keep)
     }
 
@@ -110,13 +107,9 @@ impl Postgres {
         installed: &guard::InstalledGuard,
         before: &guard::Differences,
     ) -> Option<String> {
-        let is_gone = request.is_known && installed.record.is_none();
-        let gone = is_gone.then(|| {
-            format!(
-                "the fence of {} is missing from this database, along with its guard",
-                self.names.boundary
-            )
-        });
+        let gone =
+            sql_rules::missing_guard(request, installed.record.is_some(), &self.names.boundary, "database")
+                .map(|finding| format!("{finding}, along with its guard"));
         let first = gone.or_else(|| before.altered.first().cloned()).filter(|_| !request.repair)?;
         let more = crate::util::text::and_more(before.altered.len().saturating_sub(1));
         Some(format!("{first}{more}: the installed guard was modified. The operator will reinstall it"))
@@ -175,7 +168,7 @@ impl Postgres {
         }
         if let Some(record) = installed.record.as_ref().filter(|record| record.keys.is_some()) {
             if is_sound {
-                let retention = self.spec.key_retention.map_or(keys::DEFAULT_RETENTION, ShortDuration::get);
+                let retention = sql_rules::key_retention(self.spec.key_retention);
                 let failure = keys::sweep(session, template, retention).await.err();
                 examination
                     .notes
@@ -190,11 +183,7 @@ impl Postgres {
             activate::ensure_replicated(session).await?;
             self.probe((target, since), session, template, &installed, &sharing, examination).await?;
         }
-        // Added last: an interrupted examination that would drop a limit voids the proof.
-        if template.has_keys() {
-            let name = LimitName::TicketOrderNotChecked;
-            examination.limits.push(NamedLimit { name, detail: limit_detail(name).to_owned() });
-        }
+        examination.limits.extend(template.has_keys().then(sql_rules::ticket_order_not_checked));
         Ok(())
     }
 
@@ -399,11 +388,4 @@ async fn record_guard_state(
     examination.last_refused =
         observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
     Ok(())
-}
-
-/// Whether the fence differs from the lock's owner. It must then be raised, even if other checks failed.
-fn fence_differs_from_owner(request: &ExamineRequest, examination: &Examination) -> bool {
-    let owner =
-        request.owner.as_ref().map(|owner| Fence { epoch: owner.epoch, holder: owner.holder.clone() });
-    examination.fence.is_some() && owner.is_some() && examination.fence != owner
 }

@@ -16,7 +16,7 @@ use tokio::{sync::Notify, time::timeout};
 
 use super::{
     markers::{self, Marker, MarkerQuery},
-    round::{Round, TIMEOUT},
+    round::Round,
     snapshot::{Digests, PolledBoundary, Snapshot},
 };
 use crate::{
@@ -30,11 +30,10 @@ use crate::{
         change_detector::{ChangeDetector, Indicators},
         error::BackendError,
         report::ExamineError,
+        sql_rules::{POLL_PERIOD, POLL_TIMEOUT},
     },
 };
 
-/// The time between two checks.
-pub(crate) const PERIOD: Duration = Duration::from_secs(10);
 /// The number of boundaries from which two sessions stay open: one for the checks, and one for all other work. A new
 /// session has to load the metadata of every fence, which costs far more than reading them.
 const KEEP_SESSION_FROM: usize = 10;
@@ -96,7 +95,7 @@ impl Poller {
             let mut members = self.members();
             let keeps_session = members.len() >= KEEP_SESSION_FROM;
             if is_due {
-                next_round = tokio::time::Instant::now() + PERIOD;
+                next_round = tokio::time::Instant::now() + POLL_PERIOD;
             } else {
                 members.retain(|member| !member.state.lock().was_tried);
             }
@@ -170,8 +169,8 @@ impl Checker<'_> {
         unchecked: &mut &[Arc<Member>],
         queries: &[Option<MarkerQuery>],
     ) -> Result<(), BackendError> {
-        let timed_out = |_| BackendError::TimedOut(TIMEOUT);
-        let session = match timeout(TIMEOUT, self.connect()).await.map_err(timed_out)? {
+        let timed_out = |_| BackendError::TimedOut(POLL_TIMEOUT);
+        let session = match timeout(POLL_TIMEOUT, self.connect()).await.map_err(timed_out)? {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
                 for member in *unchecked {
@@ -183,7 +182,7 @@ impl Checker<'_> {
             Err(ExamineError::Inconclusive(error)) => return Err(error),
         };
         let mut round = Round::begin(&session).await?;
-        let markers = markers::read(&session, queries, TIMEOUT).await.map_err(timed_out)?;
+        let markers = markers::read(&session, queries, POLL_TIMEOUT).await.map_err(timed_out)?;
         for (member, marker) in unchecked.iter().zip(markers) {
             let snapshot = match member.unchanged(marker.as_ref()) {
                 Some(snapshot) => Ok(snapshot),

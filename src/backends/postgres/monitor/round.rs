@@ -1,6 +1,6 @@
 //! Takes the snapshots of one round of checks, and shares the reads that are the same for many boundaries.
 
-use std::{collections::HashMap, time::Duration};
+use std::collections::HashMap;
 
 use super::{
     snapshot::{PolledBoundary, Snapshot, digest},
@@ -15,11 +15,8 @@ use crate::{
         connection::session::{Session, is_transient},
         guard::{self, installed::InstalledGuard},
     },
-    boundary::error::BackendError,
+    boundary::{error::BackendError, sql_rules::POLL_TIMEOUT},
 };
-
-/// The timeout of each step. It ends the round, so that the next one does not inherit a connection that hangs.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
 
 /// One round of checks. Apart from the server's risks, it reads everything after the markers, and uses no read of an
 /// examination: a snapshot that is older than its marker would hide a change for good.
@@ -85,7 +82,7 @@ impl<'a> Round<'a> {
 }
 
 async fn step<T>(read: impl Future<Output = Result<T, BackendError>>) -> Result<T, BackendError> {
-    tokio::time::timeout(TIMEOUT, read).await.unwrap_or(Err(BackendError::TimedOut(TIMEOUT)))
+    tokio::time::timeout(POLL_TIMEOUT, read).await.unwrap_or(Err(BackendError::TimedOut(POLL_TIMEOUT)))
 }
 
 /// Makes a refused read a digest of its own. Returns `None` after a conflict, and fails if the server did not answer.

@@ -1,0 +1,62 @@
+//! The rules that the guards of PostgreSQL and MySQL have in common. Each backend applies them in its own order.
+
+use std::time::Duration;
+
+use super::{
+    backend::ExamineRequest,
+    proof::{Examination, NamedLimit, limit_detail},
+    report::KeepPartial,
+};
+use crate::api::{LimitName, ShortDuration};
+
+/// The default time between two polls.
+pub(crate) const POLL_PERIOD: Duration = Duration::from_secs(10);
+/// The time after which a poll gives up on a connection, so that the next poll does not inherit one that hangs.
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How long the fence of an unused key is kept, given the boundary's `keyRetention`.
+pub(crate) fn key_retention(declared: Option<ShortDuration>) -> Duration {
+    declared.map_or(Duration::from_hours(24), ShortDuration::get)
+}
+
+/// What to report of an interrupted examination. A fence that differs from the lock's owner is always reported,
+/// because it must be raised even if another check failed.
+pub(crate) fn keep_partial(
+    request: &ExamineRequest,
+    examination: &Examination,
+    has_guard: bool,
+) -> KeepPartial {
+    match (&examination.fence, &request.owner) {
+        (Some(fence), Some(owner)) if (fence.epoch, &fence.holder) != (owner.epoch, &owner.holder) => {
+            KeepPartial::Always
+        }
+        _ => KeepPartial::OnlyFindings { has_guard },
+    }
+}
+
+/// The finding if a guard that was installed before is gone from `store`.
+pub(crate) fn missing_guard(
+    request: &ExamineRequest,
+    exists: bool,
+    boundary: &str,
+    store: &str,
+) -> Option<String> {
+    (request.is_known && !exists).then(|| format!("the fence of {boundary} is missing from this {store}"))
+}
+
+/// The limit of a shared table that no writer has written with a claim. `account` is the store's word for a login,
+/// and `field` lists the writers.
+pub(crate) fn no_claim_seen(account: &str, field: &str) -> NamedLimit {
+    let detail = format!(
+        "no {account} in {field} has written with a valid claim yet, so the workers may be writing without one as a \
+         {account} in sharedWith: run a worker once"
+    );
+    NamedLimit { name: LimitName::NoClaimSeen, detail }
+}
+
+/// The limit of a guard with a fence per key. Add it last: an interrupted examination that would drop a limit
+/// voids the proof.
+pub(crate) fn ticket_order_not_checked() -> NamedLimit {
+    let name = LimitName::TicketOrderNotChecked;
+    NamedLimit { name, detail: limit_detail(name).to_owned() }
+}
