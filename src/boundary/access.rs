@@ -1,7 +1,8 @@
 //! Reads the Secrets of a connection. They are read on each use and never cached, so rotation needs no restart.
 
 use std::{
-    hash::{Hash, Hasher},
+    hash::{BuildHasher, Hash, Hasher, RandomState},
+    sync::Arc,
     time::Duration,
 };
 
@@ -11,6 +12,7 @@ use kube::{Api, Client};
 use super::{
     error::BackendError,
     resolve::{ChannelBinding, ReferencedSecrets, ResolvedConnection, SPEC_FIELD, SecretData},
+    weak_map::WeakMap,
 };
 use crate::api::{Connection, ConnectionSpec, FencedLock, SecretKeyRef, WriteBoundary};
 
@@ -81,6 +83,21 @@ impl Hash for Connector {
             ConnectionSource::Secret { namespace, key, .. } => (namespace, key, &self.spec).hash(state),
             ConnectionSource::Given { url, authorities } => (url, authorities).hash(state),
         }
+    }
+}
+
+/// The state that boundaries share if they are in one namespace and declare the same connection settings.
+pub(crate) struct PerConnector<V>(WeakMap<u64, V>, RandomState);
+
+impl<V> Default for PerConnector<V> {
+    fn default() -> Self {
+        Self(WeakMap::default(), RandomState::new())
+    }
+}
+
+impl<V> PerConnector<V> {
+    pub(crate) fn get(&self, access: &Connector, create: impl FnOnce() -> Arc<V>) -> Arc<V> {
+        self.0.get_or_insert_with(self.1.hash_one(access), create)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures::{FutureExt, future::BoxFuture};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
@@ -19,6 +20,17 @@ pub(crate) struct Turn {
     _running: Option<OwnedSemaphorePermit>,
     /// Holds a permit of [`ConnectionLimiter::prompt`] until the operation counts as blocked.
     _prompt: JoinSet<()>,
+}
+
+impl Turn {
+    /// Returns `operation` unstarted, and keeps the turn until it has ended or is dropped.
+    pub(crate) fn during<'a, T>(self, operation: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
+        async move {
+            let _turn = self;
+            operation.await
+        }
+        .boxed()
+    }
 }
 
 impl ConnectionLimiter {

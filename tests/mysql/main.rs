@@ -19,6 +19,7 @@ mod common;
 mod init;
 mod installation;
 mod keys;
+mod limits;
 mod privileges;
 mod proof;
 mod servers;

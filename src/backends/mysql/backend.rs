@@ -1,6 +1,6 @@
 //! The `Backend` implementation.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -21,13 +21,21 @@ use crate::{
     api::{GuardMode, WriteBoundary},
     boundary::{
         access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, forward_methods},
+        backend::{
+            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
+            forward_methods,
+        },
+        blocked,
         error::BackendError,
         fence::{Activation, Owner},
         report::{ExamineError, Report},
     },
     verdict::coverage::{GuardId, Permissions},
 };
+
+/// How long an activation waits for its turn. After a longer wait, the operator's timeout could cancel every attempt
+/// before it terminates a stalled owner.
+const MAX_ACTIVATION_WAIT: Duration = Duration::from_secs(4);
 
 /// Whether a boundary's status has a proof of the previous release's guard. It must not count, even while the
 /// server cannot be examined.
@@ -73,6 +81,7 @@ impl MySql {
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
             shared: SharedState::default(),
+            server: Arc::default(),
         };
         Some(Self { context, has_database_epochs: None })
     }
@@ -95,6 +104,7 @@ impl MySql {
     #[must_use]
     pub(crate) fn with_shared_state(mut self, shared: &SharedState) -> Self {
         self.context.shared = shared.clone();
+        self.context.server = shared.servers.get(&self.context.access, Arc::default);
         self
     }
 
@@ -108,12 +118,19 @@ impl MySql {
 
     async fn read_fence(&self) -> Result<Observation> {
         let template = &self.context.template;
+        let _turn = self.context.server.grants.enter(async {}).await;
         let row = GuardRow::read(&mut self.context.connect().await?, template).await?;
         Ok(Observation { trusted: row.is_some(), fence: row.and_then(|row| row.fence(template)) })
     }
 
     async fn run_activation(&self, owner: &Owner) -> Result<Activation> {
         let context = &self.context;
+        let was_blocked =
+            blocked::is_blocked(&context.shared.blocked, context.template.id.clone(), owner.epoch);
+        let queue = if was_blocked { &context.server.blocked_grants } else { &context.server.grants };
+        let Ok(_turn) = tokio::time::timeout(MAX_ACTIVATION_WAIT, queue.enter(async {})).await else {
+            return Ok(Activation::Blocked("the takeovers of other boundaries on this server".to_owned()));
+        };
         let session = &mut context.connect().await?;
         Server::read(session).await?;
         let outcome = install::install(context, session, Scope::Activation, Some(owner)).await?;
@@ -132,7 +149,7 @@ impl MySql {
 }
 
 impl Backend for MySql {
-    forward_methods!(examine, follow);
+    forward_methods!(examine, report, follow);
 
     fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
         self.read_fence().err_into().boxed()
@@ -142,8 +159,19 @@ impl Backend for MySql {
         self.run_activation(owner).err_into().boxed()
     }
 
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
-        examine(&self.context, self.has_database_epochs, request).boxed()
+    fn queue_report<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedReport<'a>> {
+        let queue = match urgency {
+            Urgency::Routine => &self.context.server.examinations,
+            Urgency::Urgent => &self.context.server.urgent_examinations,
+        };
+        queue
+            .enter(async {})
+            .map(move |turn| turn.during(examine(&self.context, self.has_database_epochs, request)))
+            .boxed()
     }
 
     fn follow_with_polls(
@@ -160,6 +188,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn boundaries_share_their_queues_only_with_the_same_credential() {
+        let boundary = json!({"metadata": {"name": "stock", "namespace": "default"},
+            "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mysql": {"writerUsers": ["stock"]}}});
+        let (boundary, shared) = (serde_json::from_value(boundary).unwrap(), SharedState::default());
+        let [first, same, other] = ["mysql://a@db", "mysql://a@db", "mysql://b@db"].map(|url| {
+            let access = ConnectionSource::Given { url: url.to_owned(), authorities: None };
+            MySql::new(access, &boundary).unwrap().with_shared_state(&shared).context.server
+        });
+        assert!(Arc::ptr_eq(&first, &same) && !Arc::ptr_eq(&first, &other));
+    }
 
     #[test]
     fn a_proof_of_the_previous_guard_is_outdated() {

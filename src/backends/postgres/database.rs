@@ -1,12 +1,7 @@
 //! What the boundaries with the same connection settings share: connections, queues, and the reads that concern
 //! the whole database (docs/design.md, Many boundaries in one database).
 
-use std::{
-    collections::HashMap,
-    hash::{BuildHasher, RandomState},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -23,7 +18,7 @@ use super::{
 };
 use crate::{
     boundary::{
-        access::Connector,
+        access::{Connector, PerConnector},
         backend::{ChangeCallback, PollCallback, Urgency},
         error::BackendError,
         limiter::{ConnectionLimiter, Turn},
@@ -31,7 +26,6 @@ use crate::{
         recent::RecentReads,
         report::ExamineError,
         sql_rules::POLL_PERIOD,
-        weak_map::WeakMap,
     },
     verdict::coverage::Permissions,
 };
@@ -48,19 +42,8 @@ const MAX_RESULT_AGE: Duration = POLL_PERIOD;
 /// How long an activation waits for its turn to install. After a longer wait, its timeout could cancel the installation.
 const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(4);
 
-/// The databases of one operator, by namespace and a hash of the connection settings.
-#[derive(Clone, Default)]
-pub(crate) struct Databases {
-    all: Arc<WeakMap<(String, u64), Database>>,
-    hasher: RandomState,
-}
-
-impl Databases {
-    pub(crate) fn get(&self, namespace: &str, access: &Connector) -> Arc<Database> {
-        let key = (namespace.to_owned(), self.hasher.hash_one(access));
-        self.all.get_or_insert_with(key, || Database::new(access.clone()))
-    }
-}
+/// The databases of one operator.
+pub(crate) type Databases = Arc<PerConnector<Database>>;
 
 /// Reads that are shared by [`Session::identity`], and by `K`.
 type Reads<K, T> = RecentReads<(Arc<str>, K), T>;
@@ -202,11 +185,7 @@ impl Database {
             Urgency::Routine => self.examinations.enter(grants_first).await,
             Urgency::Urgent => self.urgent_examinations.enter(async {}).await,
         };
-        async move {
-            let _turn = turn;
-            examine(requested).await
-        }
-        .boxed()
+        turn.during(async move { examine(requested).await })
     }
 
     /// The part of the bypass audit that is the same for every boundary.

@@ -26,7 +26,7 @@ fn database(
         "spec.postgres.connection.secretKeyRef",
     );
     let connector = Connector::from(access.clone()).with_spec(boundary.spec.connection.as_ref());
-    Some((access, databases.get(&namespace, &connector)))
+    Some((access, databases.get(&connector, || Database::new(connector.clone()))))
 }
 
 pub(crate) fn backend(

@@ -28,6 +28,7 @@ const VIEWS: &str = "select table_schema, table_name from information_schema.vie
 
 /// Reads the privileges of `writerUsers`. `by_name` returns the ID of a table that boundaries declare by name.
 pub(crate) async fn read(context: &Context, by_name: impl Fn(&str, &str) -> GuardId) -> Result<Permissions> {
+    let _turn = context.server.permission_reads.enter(async {}).await;
     let session = &mut context.connect().await?;
     OwnGrants::read(session).await?.require_full_view()?;
     let privileges = Privileges::read(session).await?;

@@ -6,4 +6,5 @@ pub(crate) mod privileges;
 pub(crate) mod quote;
 pub(crate) mod server;
 pub(crate) mod session;
+pub(crate) mod shared_server;
 pub(crate) mod url;

@@ -10,10 +10,11 @@ use crate::{
     backends::mysql::connection::{
         error::{Error, Result},
         session::Session,
+        shared_server::SharedServer,
         url,
     },
     boundary::{
-        access::Connector,
+        access::{Connector, PerConnector},
         blocked::{BlockedActivations, DEFAULT_PATIENCE},
         change_detector::ChangeDetector,
         error::BackendError,
@@ -27,6 +28,7 @@ pub(crate) struct SharedState {
     pub(crate) blocked: BlockedActivations,
     /// By guard ID, while the boundary is polled. They compare digests.
     pub(crate) detectors: Arc<WeakMap<String, Mutex<ChangeDetector<String>>>>,
+    pub(crate) servers: Arc<PerConnector<SharedServer>>,
 }
 
 /// One boundary, as each operation needs it.
@@ -38,6 +40,7 @@ pub(crate) struct Context {
     pub(crate) uid: String,
     pub(crate) generation: i64,
     pub(crate) shared: SharedState,
+    pub(crate) server: Arc<SharedServer>,
 }
 
 impl Context {

@@ -1,24 +1,21 @@
 //! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
 
-use std::time::Instant;
+use std::pin::pin;
 
 use parking_lot::Mutex;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::{
     api::GuardMode,
     backends::mysql::{
-        connection::{
-            error::{Error, Result},
-            privileges,
-            server::Server,
-            session::Session,
-        },
+        connection::{error::Result, privileges, server::Server, session::Session},
         guard::{blockers, context::Context, installed::Installed, observed},
     },
     boundary::{
         backend::{Change, ChangeCallback, PollCallback},
         change_detector::Indicators,
         error::BackendError,
+        limiter::Turn,
         sql_rules::{POLL_PERIOD, POLL_TIMEOUT},
     },
     util::digest::hash,
@@ -61,7 +58,7 @@ pub(crate) async fn record_examined(
 }
 
 /// Sets `has_answered` before it reads the catalogue, which can be slow on a healthy server.
-async fn check(context: &Context, has_answered: &mut bool) -> Result<(String, Indicators)> {
+async fn check(context: &Context, due_at: Instant, has_answered: &mut bool) -> Result<(String, Indicators)> {
     let session = &mut context.connect().await?;
     let server = Server::read(session).await?;
     *has_answered = true;
@@ -75,7 +72,8 @@ async fn check(context: &Context, has_answered: &mut bool) -> Result<(String, In
     {
         tracing::warn!(boundary = context.template.boundary, %error, "cannot terminate the blockers of a take");
     }
-    let privileges = privileges::digest(session).await?;
+    let key = (server.identity().to_owned(), session.login.clone());
+    let privileges = context.server.privileges.get_ok(key, due_at, privileges::digest(session)).await?;
     let indicators = Indicators {
         epoch: installed.row.as_ref().map_or(0, |row| row.epoch),
         would_refuse,
@@ -88,6 +86,19 @@ async fn check(context: &Context, has_answered: &mut bool) -> Result<(String, In
     Ok((state(context, session, &server, &installed, &privileges).await?, indicators))
 }
 
+/// Waits without a timeout, so that a slow server delays polls but none is skipped. Meanwhile, the polls of other
+/// boundaries show whether the server answers.
+async fn wait_for_turn(context: &Context, on_poll: &PollCallback) -> Turn {
+    let mut turn = pin!(context.server.polls.enter(async {}));
+    loop {
+        if let Ok(turn) = timeout(POLL_TIMEOUT, &mut turn).await {
+            return turn;
+        }
+        let outage = context.server.outage.lock().clone();
+        on_poll(outage.map_or(Ok(()), Err));
+    }
+}
+
 /// Checks one boundary until the future is dropped. Each check connects anew, and so notices a rejected login
 /// or another primary.
 pub(crate) fn follow(
@@ -97,24 +108,27 @@ pub(crate) fn follow(
 ) -> impl Future<Output = ()> {
     let detector = context.shared.detectors.replace(context.template.id.clone(), Mutex::default());
     async move {
-        let mut ticks = tokio::time::interval(POLL_PERIOD);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticks = interval(POLL_PERIOD);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
+            let due_at = Instant::now();
+            let _turn = wait_for_turn(&context, &on_poll).await;
             let mut has_answered = false;
-            let result = tokio::time::timeout(POLL_TIMEOUT, check(&context, &mut has_answered)).await;
-            let result = result.unwrap_or_else(|_| Err(Error::from(BackendError::TimedOut(POLL_TIMEOUT))));
-            let (state, indicators) = match result.map_err(BackendError::from) {
-                Ok(snapshot) => snapshot,
-                Err(BackendError::Refused(state)) => (state, Indicators::default()),
-                // An outage is no evidence about the guard.
-                Err(error) => {
-                    on_poll(if has_answered { Ok(()) } else { Err(error) });
-                    continue;
-                }
+            let result = match timeout(POLL_TIMEOUT, check(&context, due_at, &mut has_answered)).await {
+                Ok(result) => result.map_err(BackendError::from),
+                Err(_) => Err(BackendError::TimedOut(POLL_TIMEOUT)),
             };
-            on_poll(Ok(()));
-            let is_due = detector.lock().update(state, indicators, Instant::now());
+            let result = result.or_else(|error| match error {
+                BackendError::Refused(state) => Ok((state, Indicators::default())),
+                error => Err(error),
+            });
+            let outage = result.as_ref().err().filter(|_| !has_answered).cloned();
+            context.server.outage.lock().clone_from(&outage);
+            on_poll(outage.map_or(Ok(()), Err));
+            // An outage is no evidence about the guard.
+            let Ok((state, indicators)) = result else { continue };
+            let is_due = detector.lock().update(state, indicators, std::time::Instant::now());
             if is_due {
                 on_change(Change::Guard);
             }
