@@ -103,7 +103,7 @@ async fn open_transactions_block_no_other_key() {
 #[tokio::test]
 async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
     let server = Server::new();
-    let backend = keyed(&server);
+    let backend = keyed(&server).with_poll_period(POLL_PERIOD);
     prove(&backend).await;
     let mut late = server.session("worker").await;
     let old_ticket = late.text(TICKET).await;

@@ -43,7 +43,7 @@ async fn the_master_user_of_rds_and_aurora_can_set_up_an_operator_that_terminate
     let server = Server::new();
     let exempt = ["admin", "master"].map(|user| json!({"user": user, "reason": "administration"}));
     let declared = boundary("Enforce", json!({"exemptUsers": exempt}));
-    let backend = server.backend(&declared).with_database_epochs(Some(true));
+    let backend = server.backend(&declared).with_database_epochs(Some(true)).with_poll_period(POLL_PERIOD);
     let rds = format!("{RDS}{}", if is_mariadb() { "" } else { RDS_MYSQL });
 
     let notes = set_up_as_master(&server, &rds, &declared);

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::OnceLock,
+    time::Duration,
 };
 
 use fencedlock::{
@@ -26,6 +27,7 @@ use crate::common::{eventually, eventually_blocking, reserve_port};
 pub const OK: u16 = 0;
 pub const NO_CLAIM: u16 = 30001;
 pub const NOT_OWNER: u16 = 30002;
+pub const POLL_PERIOD: Duration = Duration::from_millis(500);
 pub const INSERT: &str = "insert into app.t (v) values ('x')";
 pub const ISOLATION_LEVELS: [&str; 4] =
     ["read uncommitted", "read committed", "repeatable read", "serializable"];

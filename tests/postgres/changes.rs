@@ -205,7 +205,8 @@ async fn the_catalogue_check_reports_changes_also_from_before_its_start() {
 async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check() {
     let db = Db::new().await;
     db.admin.batch_execute("alter table t rename to old").await.unwrap();
-    let boundary = db.fenced(1, "a").await;
+    let boundary = db.with_default_period("db", "writer", db.spec(), GuardMode::Enforce, 1);
+    assert_eq!(activate(&boundary, 1, "a").await, Activation::Activated);
     let (sender, mut changes) = mpsc::unbounded_channel();
     let mut checks = boundary.follow(Arc::new(move |change| _ = sender.send(change))).unwrap();
     // The checks run only while this waits.

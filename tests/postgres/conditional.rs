@@ -82,7 +82,7 @@ impl App {
         let access = ConnectionSource::Given { url: self.db.url(&self.db.operator), authorities: None };
         let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
         let update = spec.conditional_update.clone().unwrap();
-        Conditional::new(access, id, spec, update, writes)
+        Conditional::new(access, id, spec, update, writes).with_poll_period(crate::support::POLL_PERIOD)
     }
 
     pub fn boundary(&self, statement: &str, writes: WritesPerEpoch) -> Conditional {

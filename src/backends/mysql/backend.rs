@@ -29,6 +29,7 @@ use crate::{
         error::BackendError,
         fence::{Activation, Owner},
         report::{ExamineError, Report},
+        sql_rules::POLL_PERIOD,
     },
     verdict::coverage::{GuardId, Permissions},
 };
@@ -62,6 +63,7 @@ pub struct MySql {
     context: Context,
     /// `None` if the lock is unknown.
     has_database_epochs: Option<bool>,
+    poll_period: Duration,
 }
 
 impl fmt::Debug for MySql {
@@ -83,13 +85,20 @@ impl MySql {
             shared: SharedState::default(),
             server: Arc::default(),
         };
-        Some(Self { context, has_database_epochs: None })
+        Some(Self { context, has_database_epochs: None, poll_period: POLL_PERIOD })
     }
 
     /// States whether the lock has `epochs: Database`, or `None` if it is unknown.
     #[must_use]
     pub const fn with_database_epochs(mut self, has_database_epochs: Option<bool>) -> Self {
         self.has_database_epochs = has_database_epochs;
+        self
+    }
+
+    /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
+    #[must_use]
+    pub const fn with_poll_period(mut self, period: Duration) -> Self {
+        self.poll_period = period;
         self
     }
 
@@ -179,7 +188,7 @@ impl Backend for MySql {
         on_change: ChangeCallback,
         on_poll: PollCallback,
     ) -> Option<BoxFuture<'static, ()>> {
-        Some(poll::follow(self.context.clone(), on_change, on_poll).boxed())
+        Some(poll::follow(self.context.clone(), self.poll_period, on_change, on_poll).boxed())
     }
 }
 

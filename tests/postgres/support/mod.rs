@@ -128,6 +128,9 @@ pub struct Db {
     pub writer: String,
 }
 
+/// Long enough that the operator is seen to disconnect between two polls.
+pub const POLL_PERIOD: std::time::Duration = std::time::Duration::from_secs(2);
+
 static COUNT: AtomicU32 = AtomicU32::new(0);
 
 impl Db {
@@ -229,6 +232,17 @@ impl Db {
     }
 
     pub fn named_boundary(
+        &self,
+        boundary: &str,
+        lock: &str,
+        spec: Value,
+        mode: GuardMode,
+        generation: i64,
+    ) -> Postgres {
+        self.with_default_period(boundary, lock, spec, mode, generation).with_poll_period(POLL_PERIOD)
+    }
+
+    pub fn with_default_period(
         &self,
         boundary: &str,
         lock: &str,

@@ -1,6 +1,6 @@
 //! Checks the catalogue and the privileges between examinations, and requests an examination after a change.
 
-use std::pin::pin;
+use std::{pin::pin, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
@@ -16,7 +16,7 @@ use crate::{
         change_detector::Indicators,
         error::BackendError,
         limiter::Turn,
-        sql_rules::{POLL_PERIOD, POLL_TIMEOUT},
+        sql_rules::POLL_TIMEOUT,
     },
     util::digest::hash,
 };
@@ -103,12 +103,13 @@ async fn wait_for_turn(context: &Context, on_poll: &PollCallback) -> Turn {
 /// or another primary.
 pub(crate) fn follow(
     context: Context,
+    period: Duration,
     on_change: ChangeCallback,
     on_poll: PollCallback,
 ) -> impl Future<Output = ()> {
     let detector = context.shared.detectors.replace(context.template.id.clone(), Mutex::default());
     async move {
-        let mut ticks = interval(POLL_PERIOD);
+        let mut ticks = interval(period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;

@@ -1,6 +1,6 @@
 //! The `Backend` implementation for an application's own conditional update.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use futures::{FutureExt, future::BoxFuture};
 use tokio::time::Instant;
@@ -37,6 +37,7 @@ use crate::{
         fence::{Activation, Owner},
         proof::{ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile, limit_detail, run},
         report::{ExamineError, KeepPartial, Report},
+        sql_rules::POLL_PERIOD,
     },
     verdict::statement::{self, Statement},
 };
@@ -49,6 +50,7 @@ pub struct Conditional {
     spec: PostgresBoundary,
     declared: ConditionalUpdate,
     writes: WritesPerEpoch,
+    poll_period: Duration,
 }
 
 impl fmt::Debug for Conditional {
@@ -72,6 +74,7 @@ impl Conditional {
             spec,
             declared,
             writes,
+            poll_period: POLL_PERIOD,
         }
     }
 
@@ -82,11 +85,18 @@ impl Conditional {
         self
     }
 
+    /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
+    #[must_use]
+    pub const fn with_poll_period(mut self, period: Duration) -> Self {
+        self.poll_period = period;
+        self
+    }
+
     fn polled(&self) -> PolledBoundary {
         let template =
             GuardTemplate::for_reading(self.names.clone(), GuardMode::Enforce, Layout::new(&self.spec));
         let auditor = Box::new(StatementAuditor { declared: self.declared.clone(), writes: self.writes });
-        PolledBoundary { template, spec: self.spec.clone(), managed: None, auditor }
+        PolledBoundary { template, spec: self.spec.clone(), managed: None, auditor, period: self.poll_period }
     }
 
     const fn profile(&self) -> Profile {

@@ -31,6 +31,7 @@ use crate::{
         fence::{Activation, Owner},
         proof::{ClaimForm, GuardScope, Profile},
         report::{ExamineError, Report},
+        sql_rules::POLL_PERIOD,
     },
 };
 
@@ -46,6 +47,7 @@ pub struct Postgres {
     /// Whether the lock has `epochs: Database`; `None` if the lock is unknown.
     pub(super) has_database_epochs: Option<bool>,
     defects: Defects,
+    poll_period: Duration,
 }
 
 impl fmt::Debug for Postgres {
@@ -74,6 +76,7 @@ impl Postgres {
             blocked,
             has_database_epochs: None,
             defects: Vec::new(),
+            poll_period: POLL_PERIOD,
         }
     }
 
@@ -99,6 +102,13 @@ impl Postgres {
         self.with_database(Arc::clone(&other.database))
     }
 
+    /// Sets the time between two polls, for tests. The default is 10 s; a longer time delays the detection of changes.
+    #[must_use]
+    pub const fn with_poll_period(mut self, period: Duration) -> Self {
+        self.poll_period = period;
+        self
+    }
+
     /// Injects a defect for tests, by replacing text in the guard's templates.
     #[must_use]
     pub fn with_defect(mut self, original: &str, replacement: &str) -> Self {
@@ -122,6 +132,7 @@ impl Postgres {
             spec: self.spec.clone(),
             managed: Some(self.declaration.clone()),
             auditor: Box::new(GuardAuditor),
+            period: self.poll_period,
         }
     }
 

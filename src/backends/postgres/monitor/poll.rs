@@ -30,7 +30,7 @@ use crate::{
         change_detector::{ChangeDetector, Indicators},
         error::BackendError,
         report::ExamineError,
-        sql_rules::{POLL_PERIOD, POLL_TIMEOUT},
+        sql_rules::POLL_TIMEOUT,
     },
 };
 
@@ -81,13 +81,13 @@ impl Poller {
     }
 
     /// Has a member checked until the future is dropped.
-    pub(crate) async fn run(&self, _member: Arc<Member>, pool: &Pool, access: &Connector) {
+    pub(crate) async fn run(&self, member: Arc<Member>, pool: &Pool, access: &Connector) {
         let _running = self.running.lock().await;
         // Boxed, because every member has this future and only one gets here.
-        Box::pin(self.check_forever(pool, access)).await;
+        Box::pin(self.check_forever(pool, access, member.subject.period)).await;
     }
 
-    async fn check_forever(&self, pool: &Pool, access: &Connector) {
+    async fn check_forever(&self, pool: &Pool, access: &Connector, period: Duration) {
         let mut checker = Checker { pool, access, session: None, queries: 0, hasher: RandomState::new() };
         let mut is_due = true;
         let mut next_round = tokio::time::Instant::now();
@@ -95,7 +95,7 @@ impl Poller {
             let mut members = self.members();
             let keeps_session = members.len() >= KEEP_SESSION_FROM;
             if is_due {
-                next_round = tokio::time::Instant::now() + POLL_PERIOD;
+                next_round = tokio::time::Instant::now() + period;
             } else {
                 members.retain(|member| !member.state.lock().was_tried);
             }

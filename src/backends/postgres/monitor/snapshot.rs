@@ -1,5 +1,7 @@
 //! The state of a boundary that polls compare: a few catalogue queries, and no probe.
 
+use std::time::Duration;
+
 use futures::future::BoxFuture;
 
 use super::markers::MarkerQuery;
@@ -28,6 +30,8 @@ pub(crate) struct PolledBoundary {
     /// The declaration of a managed guard; `None` for a conditional update.
     pub(crate) managed: Option<Declaration>,
     pub(crate) auditor: Box<dyn Auditor>,
+    /// The time between two rounds, while this boundary runs them.
+    pub(crate) period: Duration,
 }
 
 /// Runs the part of an examination that audits privileges. Polls compare its findings instead of the privileges, so a
