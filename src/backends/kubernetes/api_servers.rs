@@ -116,40 +116,45 @@ async fn connect_via(
     hosts: &[String],
     config: &Config,
 ) -> Result<ApiServerClients, BackendError> {
-    let client_per_host =
-        || hosts.iter().map(|host| client_at(config, host).map(|client| (host.clone(), client)));
+    let (mut clients, mut incomplete_reason, mut note) = (Vec::new(), None, None);
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-system");
-    let server_count =
-        match apiserver::list_all(&leases, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await {
-            Ok(leases) => count_live_servers(&leases, Timestamp::now()),
-            Err(error) => {
-                let reason = match error {
-                    kube::Error::Api(status) if status.code == 403 => {
-                        "the operator may not list leases.coordination.k8s.io in namespace kube-system: \
+    let leases = apiserver::list_all(&leases, ListParams::default().labels(IDENTITY_LEASE_SELECTOR)).await;
+    match leases.map(|leases| count_live_servers(&leases, Timestamp::now())) {
+        Ok(0) => {
+            note = Some(
+                "kube-system has no API server identity Leases, so one server was tested at each address of \
+                 the Service kubernetes",
+            );
+        }
+        Ok(count) if count <= hosts.len() => {}
+        Ok(count) => (clients, incomplete_reason) = connect_to_each(hosts, config, count).await?,
+        Err(error) => {
+            let reason = match error {
+                kube::Error::Api(status) if status.code == 403 => {
+                    "the operator may not list leases.coordination.k8s.io in namespace kube-system: \
                      upgrade the chart with guard.enabled, which grants this permission"
-                            .to_owned()
-                    }
-                    error => error.to_string(),
-                };
-                let incomplete_reason = Some(format!("the operator cannot count the API servers: {reason}"));
-                return Ok(ApiServerClients {
-                    clients: client_per_host().collect::<Result<_, _>>()?,
-                    incomplete_reason,
-                    note: None,
-                });
-            }
-        };
-    if server_count <= hosts.len() {
-        let note = (server_count == 0).then_some(
-            "kube-system has no API server identity Leases, so one server was tested at each address of \
-             the Service kubernetes",
-        );
-        return Ok(ApiServerClients {
-            clients: client_per_host().collect::<Result<_, _>>()?,
-            incomplete_reason: None,
-            note,
-        });
+                        .to_owned()
+                }
+                error => error.to_string(),
+            };
+            incomplete_reason = Some(format!("the operator cannot count the API servers: {reason}"));
+        }
     }
+    if clients.is_empty() {
+        for host in hosts {
+            clients.push((host.clone(), client_at(config, host)?));
+        }
+    }
+    Ok(ApiServerClients { clients, incomplete_reason, note })
+}
+
+/// Opens connections until they reach `server_count` different servers. Returns a named client for each server that
+/// was reached, and the reason if some are missing.
+async fn connect_to_each(
+    hosts: &[String],
+    config: &Config,
+    server_count: usize,
+) -> Result<(Vec<(String, Client)>, Option<String>), BackendError> {
     let mut clients = Vec::new();
     let mut start_times = BTreeSet::new();
     let mut failure = None;
@@ -184,7 +189,7 @@ async fn connect_via(
             Err(error) => failure = Some(format!("{host}: {error}")),
         }
         if clients.len() == server_count {
-            return Ok(ApiServerClients { clients, incomplete_reason: None, note: None });
+            return Ok((clients, None));
         }
     }
     let reason = failure.unwrap_or_else(|| {
@@ -199,10 +204,7 @@ async fn connect_via(
         "{server_count} API servers share {}, and not all of them could be tested: {reason}",
         hosts.join(", ")
     ));
-    if clients.is_empty() {
-        clients = client_per_host().collect::<Result<_, _>>()?;
-    }
-    Ok(ApiServerClients { clients, incomplete_reason, note: None })
+    Ok((clients, incomplete_reason))
 }
 
 /// Counts the API servers that still renew their Lease. A fast clock, on a server or the operator, does not
