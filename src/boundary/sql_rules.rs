@@ -4,15 +4,31 @@ use std::time::Duration;
 
 use super::{
     backend::ExamineRequest,
-    proof::{Examination, NamedLimit, limit_detail},
+    blocked::DEFAULT_PATIENCE,
+    proof::{ClaimForm, Examination, GuardScope, NamedLimit, Profile, limit_detail},
     report::KeepPartial,
 };
-use crate::api::{LimitName, ShortDuration};
+use crate::api::{Contract, LimitName, ShortDuration, WritesPerEpoch};
+
+/// The properties that the proof of a managed guard tests.
+pub(crate) const PROFILE: Profile = Profile {
+    contract: Contract::AfterActivation,
+    writes: WritesPerEpoch::Many,
+    claim: ClaimForm::Text,
+    names_holder: true,
+    judges: GuardScope::Everything,
+    stays_on_connection: true,
+};
 
 /// The default time between two polls.
 pub(crate) const POLL_PERIOD: Duration = Duration::from_secs(10);
 /// The time after which a poll gives up on a connection, so that the next poll does not inherit one that hangs.
 pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How long a former owner's open transaction is waited for, given the boundary's `patience`.
+pub(crate) fn patience(declared: Option<ShortDuration>) -> Duration {
+    declared.map_or(DEFAULT_PATIENCE, ShortDuration::get)
+}
 
 /// How long the fence of an unused key is kept, given the boundary's `keyRetention`.
 pub(crate) fn key_retention(declared: Option<ShortDuration>) -> Duration {

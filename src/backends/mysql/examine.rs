@@ -19,10 +19,7 @@ use super::{
         template::SCHEMA,
     },
     monitor::poll,
-    proof::{
-        canary::{self, PROFILE},
-        probes,
-    },
+    proof::{canary, probes},
 };
 use crate::{
     api::{GuardMode, LimitName, conditions::reason},
@@ -30,7 +27,7 @@ use crate::{
         backend::{ExamineRequest, MovedBy},
         proof::{Bypass, Examination, NamedLimit, ProbeResults},
         report::{ExamineError, Report},
-        sql_rules,
+        sql_rules::{self, PROFILE},
     },
     util::text::and_more,
 };

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::{installed::Installed, template::Template};
 use crate::{
-    api::{MySqlBoundary, ShortDuration},
+    api::MySqlBoundary,
     backends::mysql::connection::{
         error::{Error, Result},
         session::Session,
@@ -15,9 +15,10 @@ use crate::{
     },
     boundary::{
         access::{Connector, PerConnector},
-        blocked::{BlockedActivations, DEFAULT_PATIENCE},
+        blocked::BlockedActivations,
         change_detector::ChangeDetector,
         error::BackendError,
+        sql_rules,
         weak_map::WeakMap,
     },
 };
@@ -49,7 +50,7 @@ impl Context {
     }
 
     pub(crate) fn patience(&self) -> Duration {
-        self.spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get)
+        sql_rules::patience(self.spec.patience)
     }
 
     /// The same boundary with or without a fence per key.

@@ -2,7 +2,6 @@
 
 use super::probes::set_claim;
 use crate::{
-    api::{Contract, WritesPerEpoch},
     backends::mysql::{
         connection::{
             error::{Error, INVALID_TAKE, NO_CLAIM, NOT_OWNER, Result, STALE_TICKET},
@@ -22,20 +21,12 @@ use crate::{
     boundary::{
         error::BackendError,
         proof::{
-            ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeResults, Profile,
+            Outcome, Probe, ProbeFailure, ProbeResults,
             run::{self, RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Step, Via, WriteKind, script},
         },
+        sql_rules::PROFILE,
     },
-};
-
-pub(crate) const PROFILE: Profile = Profile {
-    contract: Contract::AfterActivation,
-    writes: WritesPerEpoch::Many,
-    claim: ClaimForm::Text,
-    names_holder: true,
-    judges: GuardScope::Everything,
-    stays_on_connection: true,
 };
 
 /// With `innodb_snapshot_isolation`, MariaDB fails a locking read of a row that is newer than the snapshot.

@@ -6,7 +6,7 @@ use futures::{FutureExt, future::BoxFuture};
 
 use super::audit::GuardAuditor;
 use crate::{
-    api::{Contract, GuardMode, PostgresBoundary, ShortDuration, WritesPerEpoch},
+    api::{GuardMode, PostgresBoundary},
     backends::postgres::{
         connection::session::Session,
         database::Database,
@@ -26,12 +26,11 @@ use crate::{
             Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
             forward_methods,
         },
-        blocked::{BlockedActivations, DEFAULT_PATIENCE},
+        blocked::BlockedActivations,
         error::BackendError,
         fence::{Activation, Owner},
-        proof::{ClaimForm, GuardScope, Profile},
         report::{ExamineError, Report},
-        sql_rules::POLL_PERIOD,
+        sql_rules::{self, POLL_PERIOD},
     },
 };
 
@@ -116,16 +115,6 @@ impl Postgres {
         self
     }
 
-    /// The proof profile of a managed guard.
-    pub(super) const PROFILE: Profile = Profile {
-        contract: Contract::AfterActivation,
-        writes: WritesPerEpoch::Many,
-        claim: ClaimForm::Text,
-        names_holder: true,
-        judges: GuardScope::Everything,
-        stays_on_connection: true,
-    };
-
     pub(super) fn polled(&self) -> PolledBoundary {
         PolledBoundary {
             template: GuardTemplate::for_reading(self.names.clone(), self.mode, Layout::new(&self.spec)),
@@ -137,7 +126,7 @@ impl Postgres {
     }
 
     pub(super) fn patience(&self) -> Duration {
-        self.spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get)
+        sql_rules::patience(self.spec.patience)
     }
 
     /// Returns the template to install.
@@ -239,7 +228,7 @@ pub(in crate::backends::postgres) fn script_template(
         operator: operator.to_owned(),
         layout: Layout::new(spec),
         epochs,
-        patience: spec.patience.map_or(DEFAULT_PATIENCE, ShortDuration::get),
+        patience: sql_rules::patience(spec.patience),
         defects: Vec::new(),
         is_previous_version: false,
     }

@@ -33,7 +33,7 @@ use crate::{
         fence::Activation,
         proof::{Examination, Outcome, Probe, ProbeResults},
         report::{ExamineError, Report},
-        sql_rules,
+        sql_rules::{self, PROFILE},
     },
     epoch::{Epoch, EpochFloor},
 };
@@ -83,7 +83,7 @@ impl Postgres {
         let mut report = Report::from(Examination {
             guard_altered: altered,
             fence: installed.fence(&self.names),
-            ..Examination::begun(Self::PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
+            ..Examination::begun(PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
         });
         report.last_claim_at = installed.record.as_ref().and_then(|record| record.last_claim_at);
         let result = self.audit_and_probe(
@@ -267,7 +267,7 @@ impl Postgres {
             let run = async {
                 let (writing, open) = target.connect_writers(session).await?;
                 let mut canary = canary::PostgresCanary::new(template, writer, session, writing, open);
-                canary.prove(&Self::PROFILE, may_omit_claim, &mut results).await
+                canary.prove(&PROFILE, may_omit_claim, &mut results).await
             };
             let outcome = run.await;
             (results, outcome)
