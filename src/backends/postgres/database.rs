@@ -150,7 +150,7 @@ impl Database {
     async fn for_grant(&self, since: Instant) -> Result<(Session, Turn), BackendError> {
         *self.last_grant.lock() = Some(Instant::now());
         let connect = async {
-            // Before the queue, so that all who wait share one connection or its failure.
+            // Connect before queueing, so that all waiting grants share one new connection or its failure.
             self.pool.primary(&self.access, since).await?;
             let turn = self.grants.enter(async {}).await;
             Ok((self.connect(since).await?.1, turn))

@@ -198,7 +198,7 @@ async fn guard_tables(
             is_upgraded = false;
             continue;
         }
-        // It may have been skipped with its triggers.
+        // The table may only seem to have no triggers, because a partial catalogue omits them.
         if installed.triggers_on(name).is_empty() {
             installed.require_complete()?;
         }

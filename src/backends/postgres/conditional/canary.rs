@@ -119,7 +119,7 @@ impl<'a> RowCanary<'a> {
         control: &'a Session,
         (writing, open): (PreparedSession, PreparedSession),
     ) -> Self {
-        // Different from what an earlier run left in the row.
+        // Count from the clock, so that payloads differ from the one that an earlier run left in the row.
         let count = std::time::SystemTime::now()
             .duration_since(std::time::UNIX_EPOCH)
             .unwrap_or_default()

@@ -26,7 +26,7 @@ struct Idle {
     /// With the time at which each became idle. The one that was opened first comes last, and is used first: its
     /// plans and caches make an examination several times cheaper.
     sessions: Vec<(Instant, Session)>,
-    /// Whether that one stays open.
+    /// Whether the session that was opened first stays open without work.
     keeps_one: bool,
 }
 
@@ -102,7 +102,7 @@ impl Pool {
             if primary.accepts(&session).await {
                 return Ok(session);
             }
-            // The others have probably died with it.
+            // Whatever broke this session has probably broken the other idle ones too.
             self.idle.lock().sessions.clear();
         }
         primary.config.with_generic_plans().connect_to_examine().await

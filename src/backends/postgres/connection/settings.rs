@@ -81,7 +81,8 @@ fn build_config(mut resolved: ResolvedConnection) -> Result<ConnectionConfig, Ba
     let (ssl, verification) =
         if is_local { (SslMode::Disable, Verification::Disabled) } else { (ssl, verification) };
     config.ssl_mode(ssl);
-    // A Secret with a URL may hold the server's own certificate, so the URL has to ask for it.
+    // In a Secret with a URL, `tls.crt` may be the server's own certificate. It is therefore sent as a client
+    // certificate only if the URL has `sslcert`.
     let wants_certificate = resolved.tls_mode.is_some() || paths.certificate.is_some();
     if resolved.tls_mode.is_none() && wants_certificate && resolved.certificate.is_none() {
         return Err(refused(format!(
@@ -223,7 +224,7 @@ impl ConnectionConfig {
                 }
             })?;
         let mut session = Session::new(client, connection, self.tls.clone());
-        // Asked without a prepared statement, which would stay on the connection of a pool, too.
+        // A simple query, because a prepared statement would stay on a pooler's connection for its next client.
         let columns = SETTINGS.map(|(name, _)| format!("current_setting('{name}')")).join(", ");
         let response = session
             .client

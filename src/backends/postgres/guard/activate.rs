@@ -212,7 +212,7 @@ async fn blockers(session: &Session, names: &ObjectNames) -> Result<Vec<Blocker>
             Blocker { pid: pid.filter(|_| !is_committing), is_superuser, text }
         })
         .collect();
-    // Most hold both locks.
+    // A transaction is listed once for each of its locks.
     blockers.dedup();
     Ok(blockers)
 }

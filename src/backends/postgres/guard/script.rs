@@ -70,7 +70,7 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
     privileges.push(format!("execute on function {}()", canary.names.object("reset")));
     privileges.push(format!("select, insert, update, delete on {}", canary.names.object("thing")));
     if template.has_keys() {
-        // A proof chooses its epochs.
+        // The probes set the canary's sequence to the epochs of their script.
         privileges.push(format!("update on sequence {}", canary.names.object("epoch")));
     }
     privileges

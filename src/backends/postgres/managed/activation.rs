@@ -75,7 +75,7 @@ impl Postgres {
             // installation may just have been terminated.
             Ok(Activation::Activated | Activation::Unchanged) if guarded.is_err() => {
                 self.ensure_guard(session).await?;
-                // Once more, because that guard has to be on a synchronous standby as well.
+                // Wait again: the guard that was just installed must reach a synchronous standby too.
                 activate::ensure_replicated(session).await.and(outcome)
             }
             outcome => outcome,

@@ -52,7 +52,7 @@ pub(crate) async fn on_tables(
             let mut claims: Vec<_> =
                 claims.iter().filter(|(_, claim)| claim.is_some() || !may_omit_claim).collect();
             if table.is_by_wildcard {
-                // There may be hundreds. The catalogue shows that they all have the same trigger.
+                // A wildcard may match hundreds of tables with the same trigger, so each gets fewer probes.
                 statements.truncate(1);
                 claims.truncate(2);
             }

@@ -45,7 +45,7 @@ const BEFORE_RAISE: [TakeCase; 8] = [
     case(Probe::MissingClaimRefused, 0, "0", "probe-b", Some("FL003")),
     case(Probe::MissingClaimRefused, 0, "null", "probe-b", Some("FL003")),
     case(Probe::MissingClaimRefused, 0, "42", "", Some("FL003")),
-    // One above 41 + 2^40.
+    // A take may raise the fence by at most 2^40. This token is one too high for the fence of 41.
     case(Probe::EnormousRefused, 0, "1099511627818", "probe-b", Some("FL003")),
 ];
 const AFTER_RAISE: [TakeCase; 2] = [

@@ -182,7 +182,7 @@ impl RedisFailure {
     }
 
     /// Whether this is evidence against the last proof. The proven server accepted the operator's login and
-    /// every check, so a refusal is, unless it only shows a lack of capacity.
+    /// every check, so a refusal is such evidence, unless it only shows a lack of capacity.
     pub(crate) fn voids_proof(&self) -> bool {
         self.is_refusal()
             && !matches!(self.driver_cause(), Some(Cause::WritesRejected | Cause::TooManyClients))

@@ -155,12 +155,12 @@ impl Poller {
                 return false;
             }
         };
-        // The boundary whose key it was may have left.
+        // The boundary that supplied the idle key may have stopped polling, so use the key of one that still does.
         if let Some((names, _)) = locks.iter().zip(&fences).find(|(_, fence)| fence.is_ok()) {
             self.idle_key = names.key("never");
         }
         for (sender, fence) in senders.into_iter().zip(fences) {
-            // The boundary may have left since its request.
+            // Sending fails only if the boundary has stopped polling.
             match fence {
                 Ok(fence) => drop(sender.send(Ok(Snapshot { server: server.clone(), fence }))),
                 Err(error) if error.voids_proof() => drop(sender.send(Err(Refused))),
