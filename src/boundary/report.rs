@@ -64,6 +64,15 @@ pub enum ExamineError {
 }
 
 impl ExamineError {
+    /// Classifies a failed check. A refusal, such as a missing permission, shows that the store is no longer in the
+    /// state that was proven. A timeout or an overloaded server shows nothing.
+    pub(crate) const fn classify(error: BackendError) -> Self {
+        match error {
+            BackendError::Refused(_) => Self::VoidsProof(error),
+            _ => Self::Inconclusive(error),
+        }
+    }
+
     /// The underlying error.
     pub fn into_inner(self) -> BackendError {
         match self {

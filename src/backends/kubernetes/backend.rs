@@ -247,16 +247,6 @@ impl Kubernetes {
     }
 }
 
-/// Classifies a failed check by its effect on the last proof. A definite refusal, such as a missing
-/// permission or kind, shows that the cluster is no longer in the state that was proven. A timeout or an
-/// overloaded server shows nothing.
-pub(crate) fn examine_error(error: BackendError) -> ExamineError {
-    match error {
-        BackendError::Refused(_) => ExamineError::VoidsProof(error),
-        _ => ExamineError::Inconclusive(error),
-    }
-}
-
 impl Backend for Kubernetes {
     forward_methods!(examine);
 
@@ -270,10 +260,11 @@ impl Backend for Kubernetes {
 
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
         Box::pin(async move {
-            let (examination, errors) = self.run_examination(request).await.map_err(examine_error)?;
+            let (examination, errors) =
+                self.run_examination(request).await.map_err(ExamineError::classify)?;
             let report = Report::from(examination);
             // Report the first error that voids the proof, or else the first error.
-            let errors = errors.into_iter().map(examine_error);
+            let errors = errors.into_iter().map(ExamineError::classify);
             match errors.min_by_key(|error| matches!(error, ExamineError::Inconclusive(_))) {
                 Some(error) => report.interrupted(error, KeepPartial::Always),
                 None => Ok(report),

@@ -27,4 +27,4 @@ mod watch;
 pub use api_servers::ApiServers;
 pub(crate) use api_servers::OperatorIdentity;
 pub use backend::Kubernetes;
-pub(super) use backend::{KubernetesState, examine_error};
+pub(super) use backend::KubernetesState;

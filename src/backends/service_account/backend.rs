@@ -48,11 +48,7 @@ impl Backend for AccountGuard {
     }
 
     fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
-        let classify = |error| match error {
-            BackendError::Refused(_) => ExamineError::VoidsProof(error),
-            _ => ExamineError::Inconclusive(error),
-        };
-        retry_on_conflict(move || self.run_examination(request)).map_err(classify).boxed()
+        retry_on_conflict(move || self.run_examination(request)).map_err(ExamineError::classify).boxed()
     }
 
     fn follow(&self, on_change: ChangeCallback) -> Option<BoxFuture<'static, ()>> {

@@ -14,14 +14,13 @@ use super::{
 };
 use crate::{
     api::{Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason},
-    backends::kubernetes::examine_error,
     boundary::{
         backend::ExamineRequest,
         proof::{
             ClaimForm, Examination, GuardScope, NamedLimit, Outcome, Probe, ProbeFailure, Profile,
             limit_detail,
         },
-        report::{KeepPartial, Report},
+        report::{ExamineError, KeepPartial, Report},
     },
 };
 
@@ -162,7 +161,7 @@ impl AccountGuard {
         bypass::audit(self, &guard.account, &mut report.examination).await?;
         match self.prove(guard, fence, report.clone()).await {
             Err(RoleError::Failed(error)) => report
-                .interrupted(examine_error(error), KeepPartial::Always)
+                .interrupted(ExamineError::classify(error), KeepPartial::Always)
                 .map_err(|error| error.into_inner().into()),
             result => result,
         }

@@ -104,9 +104,6 @@ impl From<Error> for BackendError {
 
 impl From<Error> for ExamineError {
     fn from(error: Error) -> Self {
-        match BackendError::from(error) {
-            error @ BackendError::Refused(_) => Self::VoidsProof(error),
-            error => Self::Inconclusive(error),
-        }
+        Self::classify(error.into())
     }
 }
