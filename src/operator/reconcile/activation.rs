@@ -1,9 +1,8 @@
 //! Activates the recorded owner at a lock's boundaries, in the background.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::Instant;
 
 use crate::{
     api::{BoundaryVerdict, FencedLock, WriteBoundary, conditions::reason},

@@ -1,14 +1,10 @@
 //! Schedules the coverage checks and keeps their results. Permissions are read in the background, so the
 //! check never delays a grant.
 
-use std::{
-    collections::HashMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
     background::{BackgroundJobs, JobFailure, Progress},

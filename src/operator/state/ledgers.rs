@@ -1,12 +1,10 @@
 //! Reads the ledgers of external receivers in the background, on each boundary's schedule.
 //! [`crate::backends::ledger::condition`] evaluates the results.
 
-use std::{
-    collections::HashMap,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::{
     background::{BackgroundJobs, JobFailure, Progress},

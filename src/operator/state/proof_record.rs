@@ -1,15 +1,12 @@
 //! The examination schedule, results and proof of one boundary.
 
-use std::{
-    collections::HashMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::{SignedDuration, Timestamp},
 };
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{counter_reading::CounterReading, schedule::next_slot};

@@ -3,10 +3,9 @@
 //! Each boundary has one of a few slots. Those of one namespace and slot are due at the same moment, so that a backend
 //! can share connections and reads among them.
 
-use std::{
-    sync::LazyLock,
-    time::{Duration, Instant},
-};
+use std::{sync::LazyLock, time::Duration};
+
+use tokio::time::Instant;
 
 use crate::operator::objects::{fingerprint::fingerprint, key::Key};
 
@@ -14,7 +13,7 @@ const SLOTS: u32 = 6;
 
 /// The time of a boundary's next periodic work: between a quarter of the interval and the whole interval from now.
 pub(super) fn next_slot(key: &Key, interval: Duration) -> Instant {
-    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(|| std::time::Instant::now().into());
     let (origin, now) = (*ORIGIN, Instant::now());
     let slot = u32::try_from(fingerprint(key) % u64::from(SLOTS)).unwrap_or_default();
     let offset = Duration::from_nanos(fingerprint(key.namespace())) + interval / SLOTS * slot;
