@@ -21,3 +21,6 @@ pub(crate) mod schema_errors;
 pub(crate) mod shared_reads;
 pub(crate) mod unclassified;
 pub(crate) mod watch_health;
+
+#[cfg(test)]
+mod tests;
