@@ -2,7 +2,7 @@
 //!
 //! Start with [`decide`]. The lock's reconcile performs activations; this module only reports their results.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -13,15 +13,11 @@ use super::{
 };
 use crate::{
     api::{
-        self, Drill, Fence, FencedLock, ProofSchedule, RefusedWrites, RiskAcceptance, WriteBoundary,
-        WriteBoundaryStatus, conditions::Finding,
+        self, Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary, WriteBoundaryStatus,
+        conditions::Finding,
     },
-    boundary::{
-        Owner, fence,
-        proof::{self, Examination},
-    },
+    boundary::{Owner, Report, fence, proof},
     epoch::Epoch,
-    operator::state::proof_record::{KnownFence, UnreportedResults, is_rolled_back},
     util::text::{shorten, truncate_to_seconds},
     verdict::{
         self, acceptance,
@@ -31,6 +27,20 @@ use crate::{
         schema::FieldError,
     },
 };
+
+/// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
+pub(crate) type KnownFence = Option<(Epoch, String)>;
+
+/// Examination results to report once. They are kept until a reconcile has recorded the status.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct UnreportedResults {
+    /// The number of newly refused writes.
+    pub(crate) refused: u64,
+    /// The fence that was read, or `None` if there is no new reading.
+    pub(crate) fence: Option<KnownFence>,
+    /// The reason why the previous proof is void.
+    pub(crate) void: Option<String>,
+}
 
 /// The inputs to a decision about a boundary.
 #[derive(Clone, Debug)]
@@ -67,8 +77,8 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub(crate) proof: Option<api::Proof>,
     /// The last drill.
     pub(crate) drill: Option<Drill>,
-    /// The last examination.
-    pub(crate) last: Option<Arc<Examination>>,
+    /// The report of the last examination.
+    pub(crate) last: Option<Arc<Report>>,
     /// Guards in the same store whose WriteBoundary was deleted.
     pub(crate) orphans: Vec<Orphan>,
     /// The `Reconciled` condition, from the ledger of a receiver that cannot refuse writes.
@@ -118,7 +128,7 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         rolled_back: rolled_back.as_deref(),
         void: unreported.void.as_deref(),
         refused: newly_refused,
-        last_refused: observed.last.as_ref().and_then(|examined| examined.last_refused.as_deref()),
+        last_refused: observed.last.as_ref().and_then(|last| last.examination.last_refused.as_deref()),
         orphans: &observed.orphans,
     };
     let changes = accepted(boundary, *now).and_then(|(_, _, until)| until);
@@ -131,34 +141,6 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         until: [evaluation.until, guard_proven_until, changes].into_iter().flatten().min(),
         status,
     }
-}
-
-/// Whether a decision only moves the fence by one epoch, for a grant of the last 30 s. It may also renew a proof
-/// that lasts for another minute.
-pub(crate) fn only_reports_takeover(observed: &BoundarySnapshot<'_>, decision: &BoundaryDecision) -> bool {
-    let (Some(before), next) = (&observed.boundary.status, &decision.status) else { return false };
-    let grant = observed.lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
-    let is_recent =
-        grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
-    let fences = before.fence.as_ref().zip(next.fence.as_ref());
-    let max_age = ProofSchedule::max_age_of(observed.boundary.spec.proof.as_ref());
-    let lasting_proof = before.proof.as_ref().filter(|proof| {
-        observed.now.duration_since(proof.proven_at.0).unsigned_abs() + Duration::from_mins(1) < max_age
-    });
-    let rest = |status: &WriteBoundaryStatus| {
-        let mut rest = WriteBoundaryStatus { fence: None, ..status.clone() };
-        if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
-            proof.proven_at.clone_from(&lasting.proven_at);
-        }
-        // The messages of conditions may name the epoch.
-        rest.conditions.iter_mut().for_each(|condition| condition.message.clear());
-        rest
-    };
-    is_recent
-        && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
-        && decision.announcements.is_empty()
-        && !decision.needs_reactivation
-        && rest(before) == rest(next)
 }
 
 /// The owner that the fence should admit: the active owner, or the pending owner once activated at this
@@ -177,6 +159,24 @@ fn accepted(
     let accepted = boundary.spec.risk_acceptance.as_ref()?;
     let (term, until) = acceptance::expiry_state(accepted, now, acceptance::WARNING_PERIOD);
     Some((accepted, term, until))
+}
+
+/// Whether the boundary's status contains a proof.
+pub(crate) fn has_published_proof(boundary: &WriteBoundary) -> bool {
+    boundary.status.as_ref().is_some_and(|status| status.proof.is_some())
+}
+
+/// The fence epoch in a status.
+pub(crate) fn fence_epoch(status: &WriteBoundaryStatus) -> Option<Epoch> {
+    status.fence.as_ref().map(|fence| fence.epoch)
+}
+
+/// Whether the fence is below the one in the status, which indicates a restore. A database without a fence
+/// has lost it, but a Kubernetes object without one is new.
+pub(crate) fn is_rolled_back(boundary: &WriteBoundary, now: Option<Epoch>) -> bool {
+    let recorded = boundary.status.as_ref().and_then(fence_epoch);
+    let may_be_new = now.is_none() && boundary.spec.type_.kind().may_be_new;
+    now < recorded && !may_be_new
 }
 
 /// The Event message for a fence that was rolled back, if it was.
@@ -217,9 +217,12 @@ fn limits(observed: &BoundarySnapshot<'_>) -> Vec<api::Limit> {
             (api::LimitName::WritesNotCovered, _) => {
                 observed.coverage.as_ref().map_or_else(recorded, coverage::limit_detail)
             }
-            (_, Some(examined)) => {
-                examined.limits.iter().find(|limit| limit.name == name).map(|limit| limit.detail.clone())
-            }
+            (_, Some(last)) => last
+                .examination
+                .limits
+                .iter()
+                .find(|limit| limit.name == name)
+                .map(|limit| limit.detail.clone()),
             (_, None) => recorded(),
         };
         let detail = shorten(
@@ -240,7 +243,7 @@ fn next_status(
     let before = boundary.status.clone().unwrap_or_default();
     let generation = boundary.metadata.generation;
     let mut notes: Vec<_> = orphans::note(&observed.orphans, boundary.spec.type_).into_iter().collect();
-    notes.extend(last.iter().flat_map(|examined| examined.notes.clone()));
+    notes.extend(last.iter().flat_map(|last| last.examination.notes.clone()));
     let facts = verdict::conditions::BoundaryFacts {
         type_: boundary.spec.type_,
         judged: evaluation,
@@ -316,7 +319,7 @@ fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
     // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
     let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
     let is_same_server =
-        observed.last.as_ref().zip(proven_on).is_none_or(|(examined, server)| examined.server == server);
+        observed.last.as_ref().zip(proven_on).is_none_or(|(last, server)| last.examination.server == server);
     match (before.guard_counter, observed.counter) {
         _ if !is_same_server => 0,
         (Some(previous), Some(now)) if previous <= now => now - previous,
@@ -356,7 +359,7 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
         last: observed
             .last
             .as_ref()
-            .and_then(|examined| examined.last_refused.as_deref())
+            .and_then(|last| last.examination.last_refused.as_deref())
             .map(|description| shorten(description, MAX_REFUSAL_DESCRIPTION)),
     })
 }
@@ -402,7 +405,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::boundary::proof::{ClaimForm, GuardScope, Profile};
+    use crate::{
+        boundary::proof::{ClaimForm, Examination, GuardScope, Profile},
+        operator::decide::deferral::only_reports_takeover,
+    };
 
     fn boundary(type_: &str) -> WriteBoundary {
         let spec = json!({"lockRef": {"name": "a"}, "type": type_});
@@ -512,7 +518,7 @@ mod tests {
         });
         decide(&BoundarySnapshot {
             fence: Some(Some(at(epoch))),
-            last: counter.map(|refused| Arc::new(found(refused))),
+            last: counter.map(|refused| Arc::new(found(refused).into())),
             counter,
             unreported,
             would_refuse,

@@ -10,7 +10,7 @@ use crate::{
     api::{BoundaryType, FencedLock, WriteBoundary},
     boundary::{self, Owner, fence::owner},
     operator::{
-        decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot},
+        decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::has_published_proof},
         error::{ApiRequest, Error},
         objects::{
             key::{Key, key_of},
@@ -19,7 +19,6 @@ use crate::{
         shard::{Shard, activation_id},
         state::{
             background::{JobFailure, Progress},
-            proof_record::has_published_proof,
             schema_errors,
             watch_health::{WatchError, wait_until_started},
         },

@@ -34,6 +34,13 @@ pub(crate) fn gather<'a>(
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));
     let last = shard.proofs.last(boundary);
+    // An examination that ended early may have skipped this check.
+    let can_terminate = last.as_ref().and_then(|last| {
+        last.cannot_terminate
+            .clone()
+            .map(Err)
+            .or_else(|| last.examination.unfinished.is_none().then_some(Ok(())))
+    });
     let orphans = orphans::among(shard, &shard.proofs.guards_seen_by(boundary), boundary.spec.type_);
     let account = service_account::gather(shard, boundary);
     BoundarySnapshot {
@@ -46,10 +53,7 @@ pub(crate) fn gather<'a>(
         fence: shard.proofs.fence(key),
         keys: shard.proofs.keys(boundary),
         counter: shard.proofs.counter(boundary),
-        health: StoreHealth {
-            answers: shard.boundary_watches.answers(key),
-            can_terminate: shard.proofs.can_terminate(boundary),
-        },
+        health: StoreHealth { answers: shard.boundary_watches.answers(key), can_terminate },
         unreported: shard.proofs.unreported(key),
         would_refuse: shard.proofs.observed(boundary),
         proof: shard.proofs.proof(boundary, now),

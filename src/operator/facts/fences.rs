@@ -13,7 +13,7 @@ use crate::{
         decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, UnreadFence},
         objects::key::{Key, key_of, spec_version},
         shard::{FenceRead, Shard},
-        state::background::{JobFailure, Progress},
+        state::background::{JobFailure, Progress, with_timeout},
     },
     verdict::conditions::ActivationState,
 };
@@ -122,14 +122,4 @@ pub(crate) fn waker(shard: &Arc<Shard>, lock: &Key) -> impl FnOnce() + Send + 's
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
     move || queue.push_first(&lock)
-}
-
-pub(crate) async fn with_timeout<T>(
-    timeout: Duration,
-    work: impl Future<Output = Result<T, boundary::BackendError>>,
-) -> Result<T, JobFailure> {
-    match tokio::time::timeout(timeout, work).await {
-        Ok(result) => result.map_err(|error| error.to_string().into()),
-        Err(_) => Err(boundary::BackendError::TimedOut(timeout).to_string().into()),
-    }
 }

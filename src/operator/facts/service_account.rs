@@ -34,7 +34,7 @@ pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountF
     let lease = shard.locks.get(&lock).and_then(|lock| lock.object.ok()?.spec.coordinator.lease);
     let pod_namespace = lease.as_ref().and_then(|lease| lease.pod_namespace.as_deref());
 
-    let images = shard.proofs.images(boundary);
+    let images = shard.proofs.last(boundary).map(|last| last.images.clone()).unwrap_or_default();
     let lease_name = lease.as_ref().map(|lease| lease.name.as_str());
     let mut effects = external_effects(&images, lease_name);
     // Before the first examination, and while the account has no pods, the recorded result still applies.

@@ -9,14 +9,14 @@ use crate::{
     boundary::{self, Handover, Owner},
     epoch::grant::GrantOutcome,
     operator::{
-        decide::{BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence, closing::owner_at},
-        facts::fences::{waker, with_timeout},
+        decide::{
+            BoundaryEntryState, LockDecision, LockSnapshot, UnreadFence, boundary::has_published_proof,
+            closing::owner_at,
+        },
+        facts::fences::waker,
         objects::key::{key_of, spec_version},
         shard::{Shard, activation_id},
-        state::{
-            background::{JobFailure, Progress},
-            proof_record::has_published_proof,
-        },
+        state::background::{JobFailure, Progress, with_timeout},
     },
 };
 

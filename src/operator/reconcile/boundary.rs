@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
 use crate::{
@@ -11,10 +11,13 @@ use crate::{
         BoundaryAdditions, BoundaryVerdict, Extended, FencedLock, WriteBoundary,
         conditions::{self, Finding, Truth, boundary as on_boundary, reason},
     },
-    boundary::{Change, ChangeCallback, MovedBy, Owner},
-    epoch::recorded::GrantState,
+    boundary::{Change, ChangeCallback, ExamineRequest, MovedBy, Owner},
     operator::{
-        decide::{self, enrolment, installation},
+        decide::{
+            self,
+            deferral::{self, Deferral},
+            installation,
+        },
         error::Error,
         facts::{self, boundary::is_activated},
         metrics::ReconcileKind,
@@ -78,7 +81,7 @@ async fn reconcile_boundary(
     let postponed = installation::postponement_reason(boundary, lock, older_lock.as_deref());
     let may_examine = is_valid && postponed.is_none();
     let next_proof = drive_checks(shard, key, extended, may_examine, lock, Timestamp::now());
-    if is_cached_lock_stale(shard, key, &lock_state) || is_takeover_in_progress(lock, Timestamp::now()) {
+    if deferral::awaits_lock(lock, &lock_state, shard.proofs.moved_to(key).as_ref(), Timestamp::now()) {
         return Ok(Some(STALE_LOCK_DELAY));
     }
     let (reconciled, next_read) =
@@ -92,25 +95,17 @@ async fn reconcile_boundary(
     }
     let decision = decide::boundary::decide(&observed);
     publish_guard(shard, key, &observed, decision.is_guard_proven);
-    let answers_drill =
-        decision.status.drill.as_ref() != boundary.status.as_ref().and_then(|status| status.drill.as_ref());
-    if answers_drill && decision.status.proof.is_some() && shard.coverage.is_running(key) {
-        // A drill result must include current permissions. The end of the read requeues this boundary.
-        return Ok(next_proof);
-    }
-    if shard.lock_queue.has_backlog() && decide::boundary::only_reports_takeover(&observed, &decision) {
-        return Ok(Some(TAKEOVER_REPORT_DELAY));
-    }
     let until_expiry = decision.until.map(wait_until);
-    // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
-    if !decision.needs_reactivation && !shard.proofs.may_record(boundary, &decision.status, observed.now) {
-        // The end of the next examination requeues this boundary.
-        let next_examination = drive_checks(shard, key, extended, may_examine, lock, observed.now);
-        return Ok([until_expiry, next_examination].into_iter().flatten().min());
-    }
-    if !enrolment::may_report(boundary, &decision.status, lock.and_then(|lock| lock.status.as_ref())) {
-        // The lock's next reconcile enrols this boundary, which requeues it.
-        return Ok(next_proof);
+    let (is_reading, has_backlog) = (shard.coverage.is_running(key), shard.lock_queue.has_backlog());
+    let may_record = || shard.proofs.may_record(boundary, &decision.status, observed.now);
+    match deferral::of_status(&observed, &decision, is_reading, has_backlog, may_record) {
+        Some(Deferral::Permissions | Deferral::Enrolment) => return Ok(next_proof),
+        Some(Deferral::OtherLocks) => return Ok(Some(TAKEOVER_REPORT_DELAY)),
+        Some(Deferral::OtherReplica) => {
+            let next_examination = drive_checks(shard, key, extended, may_examine, lock, observed.now);
+            return Ok([until_expiry, next_examination].into_iter().flatten().min());
+        }
+        None => {}
     }
     if decision.needs_reactivation {
         // The lock's next reconcile repeats the activation.
@@ -163,19 +158,6 @@ fn publish_guard(
 
 /// The requeue delay while the lock's status is about to change.
 const STALE_LOCK_DELAY: Duration = Duration::from_millis(200);
-
-/// The longest expected duration of a takeover that is not blocked.
-const TAKEOVER_DURATION: SignedDuration = SignedDuration::from_secs(2);
-
-/// Whether a grant has just become pending. Writing the boundary's status now would delay the grant, and the
-/// status would be outdated once the grant is active.
-fn is_takeover_in_progress(lock: Option<&FencedLock>, now: Timestamp) -> bool {
-    let grant = lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
-    grant.is_some_and(|grant| {
-        grant.state == GrantState::Pending && now.duration_since(grant.since.0).abs() < TAKEOVER_DURATION
-    })
-}
-
 /// The delay of a status that only reports a takeover, while other locks wait for theirs.
 const TAKEOVER_REPORT_DELAY: Duration = Duration::from_secs(2);
 
@@ -200,15 +182,14 @@ fn drive_checks(
     let lease = lock.and_then(|lock| lock.spec.coordinator.lease.as_ref());
     let status = lock.and_then(|lock| lock.status.as_ref());
     let is_keyed = lock.map(|lock| lock.spec.is_keyed_at(&boundary.spec));
-    let work = ExaminationJob {
+    let request = ExamineRequest {
         owner: decide::boundary::owner(lock, |owner| is_activated(shard, key, boundary, owner)),
         revoked: status.and_then(|status| status.revoked.as_ref()).map(|revoked| Owner {
             epoch: revoked.epoch,
             holder: Some(revoked.holder.clone()),
             pod_uid: revoked.term.pod_uid.clone(),
         }),
-        backend,
-        pod_namespace: lease.and_then(|lease| lease.pod_namespace.clone()),
+        pods_in: lease.and_then(|lease| lease.pod_namespace.clone()),
         moved_by: match lock {
             None => MovedBy::Unknown,
             Some(lock) if lock.spec.is_taken_at(&boundary.spec) => MovedBy::Owners {
@@ -218,6 +199,11 @@ fn drive_checks(
             },
             Some(_) => MovedBy::Operator,
         },
+        ..ExamineRequest::default()
+    };
+    let work = ExaminationJob {
+        backend,
+        request,
         is_keyed,
         expect_claims_every: additions.spec.expect_claims_every,
         timeout: shard.settings.proof_timeout,
@@ -282,13 +268,6 @@ fn change_callback(shard: &Arc<Shard>, key: &Key) -> ChangeCallback {
         }
         shard.boundary_queue.push(&key);
     })
-}
-
-/// Whether this process moved the fence beyond the cached active grant, which means that the cache is stale.
-/// A higher fence that was only read was set by another client, and is evaluated normally.
-fn is_cached_lock_stale(shard: &Shard, key: &Key, lock_state: &LockState) -> bool {
-    let LockState::Found { active: Some((active, _)), .. } = lock_state else { return false };
-    matches!(shard.proofs.moved_to(key), Some(Some((epoch, _))) if epoch > *active)
 }
 
 /// Reports the error of a malformed boundary in its status.

@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{boundary::Backends, operator::facts::fences::with_timeout};
+use crate::{boundary::Backends, operator::state::background::with_timeout};
 
 /// The interval between checks while any guard is in use, and the timeout of a check.
 const INTERVAL: Duration = Duration::from_secs(30);

@@ -17,6 +17,8 @@ use backon::{BackoffBuilder, ExponentialBuilder};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
+use crate::boundary::BackendError;
+
 /// The state of a background job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Progress<R> {
@@ -62,6 +64,15 @@ impl From<String> for JobFailure {
     fn from(cause: String) -> Self {
         Self { cause, is_transient: false, voids_proof: false, reason: None }
     }
+}
+
+/// Runs a backend's operation as a job with a timeout.
+pub(crate) async fn with_timeout<T>(
+    timeout: Duration,
+    work: impl Future<Output = Result<T, BackendError>>,
+) -> Result<T, JobFailure> {
+    let result = tokio::time::timeout(timeout, work).await.unwrap_or(Err(BackendError::TimedOut(timeout)));
+    result.map_err(|error| error.to_string().into())
 }
 
 #[derive(Debug)]

@@ -1,22 +1,19 @@
 //! Schedules the coverage checks and keeps their results. Permissions are read in the background, so the
 //! check never delays a grant.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
-    background::{BackgroundJobs, JobFailure, Progress},
-    guard_index::GuardIndex,
-    interner::Interner,
+    background::Progress, guard_index::GuardIndex, interner::Interner, periodic::PeriodicJob,
     schedule::next_slot,
 };
 use crate::{
     api::{Coverage, LimitName, ProofSchedule, WriteBoundary, conditions::reason},
-    boundary::{BackendError, PermissionReader},
+    boundary::{BackendError, PermissionReader, limiter::ConnectionLimiter},
     operator::{
-        objects::key::{Key, SpecVersion, key_of, spec_version},
+        objects::key::{Key, key_of},
         queue::Queue,
     },
     verdict::{
@@ -52,18 +49,14 @@ fn share(
 }
 
 /// The coverage checks of one shard.
-#[derive(Debug)]
 pub(crate) struct CoverageChecks {
-    records: Mutex<HashMap<Key, CoverageRecord>>,
-    jobs: BackgroundJobs<Key, SpecVersion, SharedPermissions>,
-    permits: Arc<Semaphore>,
+    records: PeriodicJob<CoverageRecord, SharedPermissions>,
+    limiter: Arc<ConnectionLimiter>,
     targets: Arc<Interner<Writable>>,
     pub(crate) guards: Arc<GuardIndex>,
 }
 
-#[derive(Debug)]
 struct CoverageRecord {
-    version: SpecVersion,
     /// [`PermissionReader::input_hash`] of the latest read.
     input_hash: u64,
     /// The same hash of the read that produced `permissions`.
@@ -83,18 +76,17 @@ struct CoverageRecord {
 }
 
 impl CoverageRecord {
-    fn new(version: SpecVersion) -> Self {
+    fn new(now: Instant) -> Self {
         Self {
-            version,
             input_hash: 0,
             result_hash: 0,
             is_due: true,
-            created_at: Instant::now(),
-            read_at: Instant::now(),
-            recheck_at: Instant::now(),
+            created_at: now,
+            read_at: now,
+            recheck_at: now,
             permissions: None,
             coverage: None,
-            evaluated_at: Instant::now(),
+            evaluated_at: now,
             failure: None,
         }
     }
@@ -108,22 +100,42 @@ impl CoverageRecord {
         }
     }
 
+    /// No proof counts without a result. After a failed read, the previous result counts only for the same
+    /// owner, and only for `maxAge`.
+    fn apply(&self, boundary: &WriteBoundary, findings: &mut BoundaryFindings, now: Instant) {
+        let is_uncovered = self.coverage.as_ref().map(|coverage| coverage::limit_detail(coverage).is_some());
+        let is_uncovered = is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
+        findings.limits.retain(|limit| *limit != LimitName::WritesNotCovered);
+        if is_uncovered == Some(true) {
+            findings.limits.push(LimitName::WritesNotCovered);
+        }
+        let max_age = ProofSchedule::max_age_of(boundary.spec.proof.as_ref());
+        let is_outdated = match self.permissions {
+            Some(_) => self.result_hash != self.input_hash || now - self.read_at > max_age,
+            // A recorded result belongs to the recorded proof, and does not carry over to a new one.
+            None => findings.examined,
+        };
+        if is_uncovered.is_none() || (self.failure.is_some() && is_outdated) {
+            findings.proof = None;
+            let failure = self
+                .failure
+                .as_ref()
+                .map(|cause| format!("the worker's permissions could not be read: {cause}"));
+            findings.inconclusive = findings.inconclusive.take().or(failure);
+        }
+    }
+
     /// The time until the next read that nothing else triggers.
-    fn recheck_after(&self) -> Option<Duration> {
-        self.coverage
-            .as_ref()?
-            .uncovered
-            .as_ref()
-            .map(|_| self.recheck_at.saturating_duration_since(Instant::now()))
+    fn recheck_after(&self, now: Instant) -> Option<Duration> {
+        self.coverage.as_ref()?.uncovered.as_ref().map(|_| self.recheck_at - now)
     }
 }
 
 impl CoverageChecks {
     pub(crate) fn new(guards: Arc<GuardIndex>) -> Self {
         Self {
-            records: Mutex::default(),
-            jobs: BackgroundJobs::default(),
-            permits: Arc::new(Semaphore::new(MAX_CONCURRENT)),
+            records: PeriodicJob::default(),
+            limiter: Arc::new(ConnectionLimiter::new(MAX_CONCURRENT, PERMIT_TIME, Semaphore::MAX_PERMITS)),
             targets: Arc::default(),
             guards,
         }
@@ -131,9 +143,7 @@ impl CoverageChecks {
 
     /// Makes a new read of the permissions due.
     pub(crate) fn invalidate(&self, key: &Key) {
-        if let Some(record) = self.records.lock().get_mut(key) {
-            record.is_due = true;
-        }
+        self.records.with(key, |record| record.is_due = true);
     }
 
     /// Collects a finished read, evaluates the coverage against the current guards, and starts a read if one
@@ -145,82 +155,79 @@ impl CoverageChecks {
         timeout: Duration,
         queue: &Queue,
     ) -> Option<Duration> {
-        let key = key_of(boundary);
-        let mut records = self.records.lock();
-        let record =
-            records.entry(key.clone()).or_insert_with(|| CoverageRecord::new(spec_version(boundary)));
-        if record.version != spec_version(boundary) {
-            *record = CoverageRecord::new(spec_version(boundary));
-        }
-        // Checked first: a read that ends during this call is collected by the next one.
-        let is_running = self.jobs.is_running(&key);
-        let retry_after = if is_running { None } else { self.collect(&key, record, queue) };
-        let evaluated = record.permissions.as_ref().map(|permissions| {
-            coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
-                self.guards.get(id)
-            })
-        });
-        record.set_coverage(evaluated, Instant::now());
-        let warm_up = WARM_UP
-            .checked_sub(record.created_at.elapsed())
-            .filter(|_| recorded_result(boundary, true) == Some(false));
-        if warm_up.is_some() && record.coverage.take_if(|coverage| coverage.uncovered.is_some()).is_some() {
-            return warm_up;
-        }
-        if is_running {
-            return None;
-        }
-        if !record.is_due && record.input_hash == reader.input_hash {
-            let wait = retry_after.or_else(|| record.recheck_after());
-            if wait != Some(Duration::ZERO) {
-                return wait;
+        let (key, now) = (key_of(boundary), Instant::now());
+        let create = |_| CoverageRecord::new(now);
+        self.records.drive(boundary, create, |record, run| {
+            // Checked first: a read that ends during this call is collected by the next one.
+            let is_running = run.is_running();
+            let progress = if is_running { None } else { run.collect() };
+            let retry_after = progress.and_then(|progress| self.collect(&key, record, progress, queue, now));
+            let evaluated = record.permissions.as_ref().map(|permissions| {
+                coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
+                    self.guards.get(id)
+                })
+            });
+            record.set_coverage(evaluated, now);
+            let warm_up = WARM_UP
+                .checked_sub(now - record.created_at)
+                .filter(|_| recorded_result(boundary, true) == Some(false));
+            if warm_up.is_some() && record.coverage.take_if(|coverage| coverage.uncovered.is_some()).is_some()
+            {
+                return warm_up;
             }
-        } else {
-            // Ends the backoff after a failure.
-            self.jobs.forget(&key);
-        }
-        record.input_hash = reader.input_hash;
-        record.is_due = false;
-        let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
-        let mut read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
-        let (permits, targets) = (Arc::clone(&self.permits), Arc::clone(&self.targets));
-        let work = move || async move {
-            let permit = permits.acquire().await;
-            let prompt = tokio::time::timeout(PERMIT_TIME, &mut read).await;
-            drop(permit);
-            let result = match prompt {
-                Ok(result) => result,
-                Err(_) => {
-                    tokio::time::timeout(timeout, read).await.unwrap_or(Err(BackendError::TimedOut(timeout)))
+            if is_running {
+                return None;
+            }
+            if !record.is_due && record.input_hash == reader.input_hash {
+                let wait = retry_after.or_else(|| record.recheck_after(now));
+                if wait != Some(Duration::ZERO) {
+                    return wait;
                 }
+            } else {
+                // Ends the backoff after a failure.
+                run.discard();
+            }
+            record.input_hash = reader.input_hash;
+            record.is_due = false;
+            let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
+            let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
+            let (limiter, targets) = (Arc::clone(&self.limiter), Arc::clone(&self.targets));
+            let work = async move {
+                let _turn = limiter.enter(async {}).await;
+                let result = tokio::time::timeout(PERMIT_TIME + timeout, read).await;
+                let result = result.unwrap_or(Err(BackendError::TimedOut(timeout)));
+                Ok(share(result.map_err(|error| error.to_string())?, &targets))
             };
-            result
-                .map(|permissions| share(permissions, &targets))
-                .map_err(|error| JobFailure::from(error.to_string()))
-        };
-        let queue = queue.clone();
-        self.jobs.get_or_start(&key.clone(), &record.version, work, move || queue.push(&key));
-        None
+            let queue = queue.clone();
+            run.start(work, move || queue.push(&key));
+            None
+        })
     }
 
     /// Stores the result of a finished read. Returns the backoff if it failed.
-    fn collect(&self, key: &Key, record: &mut CoverageRecord, queue: &Queue) -> Option<Duration> {
-        match self.jobs.peek(key, &record.version)? {
+    fn collect(
+        &self,
+        key: &Key,
+        record: &mut CoverageRecord,
+        progress: Progress<SharedPermissions>,
+        queue: &Queue,
+        now: Instant,
+    ) -> Option<Duration> {
+        match progress {
             Progress::Running => None,
             Progress::Failed(failure, backoff) => {
                 record.failure = Some(failure.cause);
                 Some(backoff)
             }
             Progress::Done(permissions) => {
-                self.jobs.forget(key);
                 let accounts: Vec<_> =
                     permissions.writers.iter().map(|writer| coverage::GuardId::account(writer)).collect();
                 let targets = permissions.writable.iter().flatten().flat_map(|writable| &writable.guard_ids);
                 self.guards.subscribe(key, queue, targets.chain(&accounts));
                 record.permissions = Some(permissions);
                 record.result_hash = record.input_hash;
-                record.read_at = Instant::now();
-                record.recheck_at = next_slot(key, RECHECK);
+                record.read_at = now;
+                record.recheck_at = next_slot(key, RECHECK, now);
                 record.failure = None;
                 None
             }
@@ -229,64 +236,33 @@ impl CoverageChecks {
 
     /// Whether permissions are being read.
     pub(crate) fn is_running(&self, key: &Key) -> bool {
-        self.jobs.is_running(key)
+        self.records.jobs.is_running(key)
     }
 
     /// The coverage that this process evaluated for the boundary's current generation.
     pub(crate) fn get(&self, boundary: &WriteBoundary) -> Option<Coverage> {
-        self.records
-            .lock()
-            .get(&key_of(boundary))
-            .filter(|record| record.version == spec_version(boundary))?
-            .coverage
-            .clone()
+        self.records.current(boundary, |record| record.coverage.clone())
     }
 
-    /// Adds the result of the check to a boundary's evidence. No proof counts without a result. After a
-    /// failed read, the previous result counts only for the same owner, and only for `maxAge`.
+    /// Adds the result of the check to a boundary's evidence.
     pub(crate) fn apply(&self, boundary: &WriteBoundary, findings: &mut BoundaryFindings) {
-        let records = self.records.lock();
         // The record is created before the first examination is collected. Until then, all evidence comes
         // from the status.
-        let Some(record) =
-            records.get(&key_of(boundary)).filter(|record| record.version == spec_version(boundary))
-        else {
-            return;
-        };
-        let is_uncovered =
-            record.coverage.as_ref().map(|coverage| coverage::limit_detail(coverage).is_some());
-        let is_uncovered = is_uncovered.or_else(|| recorded_result(boundary, record.failure.is_some()));
-        findings.limits.retain(|limit| *limit != LimitName::WritesNotCovered);
-        if is_uncovered == Some(true) {
-            findings.limits.push(LimitName::WritesNotCovered);
-        }
-        let max_age = ProofSchedule::max_age_of(boundary.spec.proof.as_ref());
-        let is_outdated = match record.permissions {
-            Some(_) => record.result_hash != record.input_hash || record.read_at.elapsed() > max_age,
-            // A recorded result belongs to the recorded proof, and does not carry over to a new one.
-            None => findings.examined,
-        };
-        if is_uncovered.is_none() || (record.failure.is_some() && is_outdated) {
-            findings.proof = None;
-            let failure = record
-                .failure
-                .as_ref()
-                .map(|cause| format!("the worker's permissions could not be read: {cause}"));
-            findings.inconclusive = findings.inconclusive.take().or(failure);
-        }
+        self.records.current(boundary, |record| {
+            record.apply(boundary, findings, Instant::now());
+            Some(())
+        });
     }
 
     /// Drops the state of a boundary that was deleted or is no longer examined.
     pub(crate) fn forget(&self, key: &Key) {
-        self.records.lock().remove(key);
-        self.jobs.forget(key);
+        self.records.forget(key);
         self.guards.remove(key);
     }
 
     /// Drops all results, because another replica may have recorded newer ones.
     pub(crate) fn forget_all(&self) {
-        self.records.lock().clear();
-        self.jobs.forget_all();
+        self.records.forget_all();
     }
 }
 
@@ -332,7 +308,7 @@ mod tests {
             ((3, 3), Duration::ZERO, true),
             ((0, 0), Duration::ZERO, true),
         ] {
-            let (mut record, start) = (CoverageRecord::new(SpecVersion::default()), Instant::now());
+            let (mut record, start) = (CoverageRecord::new(Instant::now()), Instant::now());
             record.set_coverage(coverage((100, 100)), start);
             record.set_coverage(coverage(next), start + after);
             assert_eq!(record.coverage == coverage(next), is_reported, "{next:?} after {after:?}");

@@ -1,14 +1,14 @@
 //! Reads the ledgers of external receivers in the background, on each boundary's schedule.
 //! [`crate::backends::ledger::condition`] evaluates the results.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
-    background::{BackgroundJobs, JobFailure, Progress},
-    proof_record::interval,
+    background::{Progress, with_timeout},
+    periodic::PeriodicJob,
+    schedule::interval,
 };
 use crate::{
     api::{Ledger, WriteBoundary, conditions::reason},
@@ -16,33 +16,23 @@ use crate::{
         condition::{self, LedgerState},
         read::{Counts, Reader},
     },
-    boundary::{BackendError, ConnectionSource, Connector},
+    boundary::{ConnectionSource, Connector},
     ledger::LedgerLocation,
-    operator::{
-        objects::key::{Key, SpecVersion, spec_version},
-        settings::POLL_INTERVAL,
-    },
+    operator::{objects::key::Key, settings::POLL_INTERVAL},
 };
 
 /// The minimum delay before a ledger is read again for an operation that is about to become overdue.
 const MIN_READ_DELAY: Duration = Duration::from_secs(5);
 
 /// The read schedule and latest result of one ledger.
-#[derive(Clone, Debug)]
 struct LedgerRecord {
-    version: SpecVersion,
-    /// The sequence number of the read, so that each is started once.
-    round: u64,
     due: Instant,
     latest: LedgerState,
 }
 
 /// The ledger reads and results of one shard.
-#[derive(Debug, Default)]
-pub(crate) struct Ledgers {
-    records: Mutex<HashMap<Key, LedgerRecord>>,
-    jobs: BackgroundJobs<Key, (SpecVersion, u64), Counts>,
-}
+#[derive(Default)]
+pub(crate) struct Ledgers(PeriodicJob<LedgerRecord, Counts>);
 
 /// The parameters of a ledger read.
 pub(crate) struct LedgerRequest<'a> {
@@ -55,10 +45,9 @@ pub(crate) struct LedgerRequest<'a> {
 impl Ledgers {
     /// The totals of unreconciled operations and unreadable ledgers, by condition reason.
     pub(crate) fn unreconciled(&self) -> [(&'static str, u64); 3] {
-        let known = self.records.lock();
         let mut unreconciled =
             [(reason::OUTCOMES_UNKNOWN, 0), (reason::SENT_MORE_THAN_ONCE, 0), (reason::LEDGER_UNREAD, 0u64)];
-        for known in known.values() {
+        self.0.for_each(|known| {
             let amounts = match &known.latest {
                 LedgerState::NotYet => [0, 0, 0],
                 LedgerState::Unreadable(_) => [0, 0, 1],
@@ -67,20 +56,18 @@ impl Ledgers {
             for ((_, sum), more) in unreconciled.iter_mut().zip(amounts) {
                 *sum = sum.saturating_add(more);
             }
-        }
+        });
         unreconciled
     }
 
     /// Drops the state of all ledgers.
     pub(crate) fn forget_all(&self) {
-        self.records.lock().clear();
-        self.jobs.forget_all();
+        self.0.forget_all();
     }
 
     /// Drops the state of a boundary that was deleted or no longer has a ledger.
     pub(crate) fn forget(&self, key: &Key) {
-        self.records.lock().remove(key);
-        self.jobs.forget(key);
+        self.0.forget(key);
     }
 
     /// Collects a finished read and starts one if it is due. Returns the latest result and the requeue delay.
@@ -92,55 +79,48 @@ impl Ledgers {
         LedgerRequest { guards, access, timeout }: LedgerRequest<'_>,
         wake: impl FnOnce() + Send + 'static,
     ) -> (LedgerState, Duration) {
-        let fresh = || LedgerRecord {
-            version: spec_version(boundary),
-            round: 0,
-            due: Instant::now(),
-            latest: LedgerState::NotYet,
-        };
-        let mut all = self.records.lock();
-        let known = all.entry(key.clone()).or_insert_with(fresh);
-        if known.version != spec_version(boundary) {
-            *known = LedgerRecord { round: known.round + 1, ..fresh() };
-        }
-        let job_id = (known.version.clone(), known.round);
-        let wait = match self.jobs.peek(key, &job_id) {
-            Some(Progress::Done(counts)) => {
-                let next = counts.next.map_or(Duration::MAX, |next| next.max(MIN_READ_DELAY));
-                // Read again sooner if the guard is missing, since it should be installed shortly.
-                let next = if condition::is_fenced(&counts, guards) { next } else { next.min(POLL_INTERVAL) };
-                known.due = Instant::now() + interval(&boundary.spec).min(next);
-                known.latest = LedgerState::Counts(counts);
-                known.round += 1;
-                self.jobs.forget(key);
-                known.due.saturating_duration_since(Instant::now())
+        let now = Instant::now();
+        let create = |_| LedgerRecord { due: now, latest: LedgerState::NotYet };
+        self.0.drive(boundary, create, |known, run| {
+            let wait = match run.collect() {
+                Some(Progress::Done(counts)) => {
+                    let next = counts.next.map_or(Duration::MAX, |next| next.max(MIN_READ_DELAY));
+                    // Read again sooner if the guard is missing, since it should be installed shortly.
+                    let next =
+                        if condition::is_fenced(&counts, guards) { next } else { next.min(POLL_INTERVAL) };
+                    known.due = now + interval(&boundary.spec).min(next);
+                    known.latest = LedgerState::Counts(counts);
+                    known.due - now
+                }
+                Some(Progress::Failed(failure, wait)) => {
+                    // Discard the previous counts, which may be stale.
+                    known.latest = LedgerState::Unreadable(failure.cause);
+                    wait
+                }
+                Some(Progress::Running) => timeout,
+                None => known.due - now,
+            };
+            if !wait.is_zero() {
+                return (known.latest.clone(), wait);
             }
-            Some(Progress::Failed(failure, wait)) => {
-                // Discard the previous counts, which may be stale.
-                known.latest = LedgerState::Unreadable(failure.cause);
-                wait
-            }
-            Some(Progress::Running) => timeout,
-            None => known.due.saturating_duration_since(Instant::now()),
-        };
-        if !wait.is_zero() {
-            return (known.latest.clone(), wait);
-        }
-        let location =
-            LedgerLocation::new(&ledger.schema, &ledger.table, key.namespace(), &boundary.spec.lock_ref.name);
-        let overdue_after = condition::unknown_after(ledger);
-        let access =
-            access.map(|access| Connector::from(access).with_spec(boundary.spec.connection.as_ref()));
-        let work = move || async move {
-            let location = location.map_err(|error| JobFailure::from(error.to_string()))?;
+            let location = LedgerLocation::new(
+                &ledger.schema,
+                &ledger.table,
+                key.namespace(),
+                &boundary.spec.lock_ref.name,
+            );
+            let overdue_after = condition::unknown_after(ledger);
             let access =
-                access.ok_or_else(|| JobFailure::from("this version cannot read ledgers".to_owned()))?;
-            let read = async { Reader::connect_with(&access, location).await?.counts(overdue_after).await };
-            let counts =
-                tokio::time::timeout(timeout, read).await.unwrap_or(Err(BackendError::TimedOut(timeout)));
-            counts.map_err(|error| JobFailure::from(error.to_string()))
-        };
-        self.jobs.get_or_start(key, &(known.version.clone(), known.round), work, wake);
-        (known.latest.clone(), timeout)
+                access.map(|access| Connector::from(access).with_spec(boundary.spec.connection.as_ref()));
+            let work = async move {
+                let location = location.map_err(|error| error.to_string())?;
+                let access = access.ok_or_else(|| "this version cannot read ledgers".to_owned())?;
+                let read =
+                    async { Reader::connect_with(&access, location).await?.counts(overdue_after).await };
+                with_timeout(timeout, read).await
+            };
+            run.start(work, wake);
+            (known.latest.clone(), timeout)
+        })
     }
 }

@@ -4,15 +4,13 @@ pub(crate) mod background;
 pub(crate) mod boundary_watches;
 pub(crate) mod cache;
 pub(crate) mod compressed;
-mod counter_reading;
 pub(crate) mod coverage;
 pub(crate) mod followed;
 pub(crate) mod groups;
 pub(crate) mod guard_index;
 mod interner;
 pub(crate) mod ledgers;
-mod observed_writes;
-pub(crate) mod proof_record;
+mod periodic;
 pub(crate) mod proofs;
 mod reachability;
 pub(crate) mod renewals;
@@ -21,6 +19,3 @@ pub(crate) mod schema_errors;
 pub(crate) mod shared_reads;
 pub(crate) mod unclassified;
 pub(crate) mod watch_health;
-
-#[cfg(test)]
-mod tests;

@@ -7,17 +7,33 @@ use std::{sync::LazyLock, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::operator::objects::{fingerprint::fingerprint, key::Key};
+use crate::{
+    api::{ProofSchedule, WriteBoundarySpec},
+    operator::objects::{fingerprint::fingerprint, key::Key},
+};
 
 const SLOTS: u32 = 6;
 
+/// The interval between examinations of a boundary.
+pub(super) fn interval(spec: &WriteBoundarySpec) -> Duration {
+    spec.proof
+        .as_ref()
+        .and_then(|schedule| schedule.interval)
+        .unwrap_or(ProofSchedule::DEFAULT_INTERVAL)
+        .get()
+}
+
+/// Half of `proof.maxAge`: the minimum interval between status writes that only refresh a timestamp.
+pub(super) fn refresh_interval(spec: &WriteBoundarySpec) -> Duration {
+    ProofSchedule::max_age_of(spec.proof.as_ref()) / 2
+}
+
 /// The time of a boundary's next periodic work: between a quarter of the interval and the whole interval from now.
-pub(super) fn next_slot(key: &Key, interval: Duration) -> Instant {
+pub(super) fn next_slot(key: &Key, interval: Duration, now: Instant) -> Instant {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(|| std::time::Instant::now().into());
-    let (origin, now) = (*ORIGIN, Instant::now());
     let slot = u32::try_from(fingerprint(key) % u64::from(SLOTS)).unwrap_or_default();
     let offset = Duration::from_nanos(fingerprint(key.namespace())) + interval / SLOTS * slot;
-    now + until_slot(now - origin + offset, interval)
+    now + until_slot(now - *ORIGIN + offset, interval)
 }
 
 /// The time until `clock` reaches a multiple of the interval. If that is soon, the opposite slot is used once.
@@ -51,9 +67,13 @@ mod tests {
 
     #[test]
     fn the_boundaries_of_a_namespace_are_due_in_a_few_batches() {
+        // Sets the origin of the slots.
+        next_slot(&Key::new("team", "db"), INTERVAL, Instant::now());
         let mut batches = BTreeMap::<Instant, usize>::new();
         for n in 0..1_000 {
-            *batches.entry(next_slot(&Key::new("team", &format!("db-{n}")), INTERVAL)).or_default() += 1;
+            *batches
+                .entry(next_slot(&Key::new("team", &format!("db-{n}")), INTERVAL, Instant::now()))
+                .or_default() += 1;
         }
         assert!(batches.len() <= 8 && batches.values().all(|size| *size < 500), "{batches:?}");
     }

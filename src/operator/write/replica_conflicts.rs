@@ -30,15 +30,11 @@ const OVERWRITE_BACKOFF: Duration = Duration::from_mins(1);
 #[derive(Debug, Default)]
 pub(crate) struct RecentWrites(Mutex<HashMap<Key, (u64, Instant)>>);
 
-fn status_hash(status: &FencedLockStatus) -> u64 {
+pub(super) fn status_hash(status: &impl serde::Serialize) -> u64 {
     fingerprint(serde_json::to_vec(status).unwrap_or_default())
 }
 
 impl RecentWrites {
-    fn locked<R>(&self, work: impl FnOnce(&mut HashMap<Key, (u64, Instant)>) -> R) -> R {
-        work(&mut self.0.lock())
-    }
-
     /// How long to wait before `next` is written over `recorded`; `None` when it may be written now.
     pub(crate) fn delay_before_overwrite(
         &self,
@@ -50,26 +46,24 @@ impl RecentWrites {
         if !can_defer(recorded, next) {
             return None;
         }
-        self.locked(|wrote| {
-            let (mine, at) = wrote.get(lock)?;
-            let remaining = OVERWRITE_BACKOFF.checked_sub(now.duration_since(*at))?;
-            (*mine != status_hash(recorded) && !remaining.is_zero()).then_some(remaining)
-        })
+        let (mine, at) = *self.0.lock().get(lock)?;
+        let remaining = OVERWRITE_BACKOFF.checked_sub(now.duration_since(at))?;
+        (mine != status_hash(recorded) && !remaining.is_zero()).then_some(remaining)
     }
 
     /// Records a status that this process wrote.
     pub(crate) fn record_write(&self, lock: &Key, status: &FencedLockStatus, now: Instant) {
-        self.locked(|wrote| wrote.insert(lock.clone(), (status_hash(status), now)));
+        self.0.lock().insert(lock.clone(), (status_hash(status), now));
     }
 
     /// Drops all entries, after a leadership change.
     pub(crate) fn forget_all(&self) {
-        self.locked(HashMap::clear);
+        self.0.lock().clear();
     }
 
     /// Drops the entry of a deleted lock.
     pub(crate) fn forget(&self, lock: &Key) {
-        self.locked(|wrote| wrote.remove(lock));
+        self.0.lock().remove(lock);
     }
 }
 

@@ -95,10 +95,7 @@ impl Scenario {
     async fn drive(&self) -> Duration {
         let job = ExaminationJob {
             backend: self.backend.clone(),
-            owner: None,
-            revoked: None,
-            pod_namespace: None,
-            moved_by: self.moved_by,
+            request: ExamineRequest { moved_by: self.moved_by, ..ExamineRequest::default() },
             is_keyed: Some(self.is_keyed),
             expect_claims_every: self.expect_claims_every,
             timeout: Duration::from_hours(24),

@@ -1,0 +1,104 @@
+//! Decides when a boundary's status is written later than it could be. Pure: no client, no clock.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+
+use super::{
+    boundary::{BoundaryDecision, BoundarySnapshot, KnownFence},
+    enrolment,
+};
+use crate::{
+    api::{FencedLock, ProofSchedule, WriteBoundaryStatus},
+    epoch::recorded::GrantState,
+    verdict::evidence::LockState,
+};
+
+/// The longest expected duration of a takeover that is not blocked.
+const TAKEOVER_DURATION: SignedDuration = SignedDuration::from_secs(2);
+
+/// Whether the lock's status is about to change, which would outdate the boundary's. `moved_to` is the fence that
+/// this process set, unless an examination has read it since.
+pub(crate) fn awaits_lock(
+    lock: Option<&FencedLock>,
+    lock_state: &LockState,
+    moved_to: Option<&KnownFence>,
+    now: Timestamp,
+) -> bool {
+    // A higher fence that was only read was set by another client, and is evaluated normally.
+    let is_cache_stale = matches!((lock_state, moved_to),
+        (LockState::Found { active: Some((active, _)), .. }, Some(Some((moved, _)))) if moved > active);
+    // A write during a takeover would also delay the grant.
+    let grant = lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
+    is_cache_stale
+        || grant.is_some_and(|grant| {
+            grant.state == GrantState::Pending && now.duration_since(grant.since.0).abs() < TAKEOVER_DURATION
+        })
+}
+
+/// What a status that has been decided waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deferral {
+    /// The running read of permissions, which a drill's result must include. Its end requeues the boundary.
+    Permissions,
+    /// The takeovers of other locks, because the status only reports a takeover.
+    OtherLocks,
+    /// The next examination, because another replica has recorded a different status.
+    OtherReplica,
+    /// The lock's next reconcile, which enrols the boundary and so requeues it.
+    Enrolment,
+}
+
+/// Returns what the status must wait for, if anything. `may_record` says whether it may replace another replica's,
+/// and is called only if that matters.
+pub(crate) fn of_status(
+    observed: &BoundarySnapshot<'_>,
+    decision: &BoundaryDecision,
+    is_reading_permissions: bool,
+    are_locks_waiting: bool,
+    may_record: impl FnOnce() -> bool,
+) -> Option<Deferral> {
+    let (boundary, next) = (observed.boundary, &decision.status);
+    let answers_drill =
+        next.drill.as_ref() != boundary.status.as_ref().and_then(|status| status.drill.as_ref());
+    if answers_drill && next.proof.is_some() && is_reading_permissions {
+        return Some(Deferral::Permissions);
+    }
+    if are_locks_waiting && only_reports_takeover(observed, decision) {
+        return Some(Deferral::OtherLocks);
+    }
+    // Do not defer a rolled-back fence: it is raised again only after the status shows the rollback.
+    if !decision.needs_reactivation && !may_record() {
+        return Some(Deferral::OtherReplica);
+    }
+    let lock = observed.lock.and_then(|lock| lock.status.as_ref());
+    (!enrolment::may_report(boundary, next, lock)).then_some(Deferral::Enrolment)
+}
+
+/// Whether a decision only moves the fence by one epoch, for a grant of the last 30 s. It may also renew a proof
+/// that lasts for another minute.
+pub(super) fn only_reports_takeover(observed: &BoundarySnapshot<'_>, decision: &BoundaryDecision) -> bool {
+    let (Some(before), next) = (&observed.boundary.status, &decision.status) else { return false };
+    let grant = observed.lock.and_then(|lock| lock.status.as_ref()?.grant.as_ref());
+    let is_recent =
+        grant.is_some_and(|grant| observed.now.duration_since(grant.since.0).as_secs().abs() < 30);
+    let fences = before.fence.as_ref().zip(next.fence.as_ref());
+    let max_age = ProofSchedule::max_age_of(observed.boundary.spec.proof.as_ref());
+    let lasting_proof = before.proof.as_ref().filter(|proof| {
+        observed.now.duration_since(proof.proven_at.0).unsigned_abs() + Duration::from_mins(1) < max_age
+    });
+    let rest = |status: &WriteBoundaryStatus| {
+        let mut rest = WriteBoundaryStatus { fence: None, ..status.clone() };
+        if let Some((proof, lasting)) = rest.proof.as_mut().zip(lasting_proof) {
+            proof.proven_at.clone_from(&lasting.proven_at);
+        }
+        // The messages of conditions may name the epoch.
+        rest.conditions.iter_mut().for_each(|condition| condition.message.clear());
+        rest
+    };
+    is_recent
+        && fences.is_some_and(|(before, next)| before.epoch.get() + 1 == next.epoch.get())
+        && decision.announcements.is_empty()
+        && !decision.needs_reactivation
+        && rest(before) == rest(next)
+}

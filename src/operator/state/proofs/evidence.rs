@@ -1,0 +1,184 @@
+//! What is known about a boundary's guard, and whether its proof still counts. Pure.
+//!
+//! A transition that voids a proof returns the message of the Event that reports it.
+
+use std::{sync::Arc, time::Duration};
+
+use k8s_openapi::jiff::Timestamp;
+use tokio::time::Instant;
+
+use super::{
+    examination::Examined,
+    publication::proof_to_publish,
+    schedule::{DRAIN_POLL, REPAIR_DELAY},
+};
+use crate::{
+    api::{KeyFences, WriteBoundary, conditions::reason},
+    backends::mysql::has_outdated_proof,
+    boundary::{
+        Fence, MovedBy,
+        proof::{ProbeResults, Proven, conclude},
+    },
+    epoch::Epoch,
+    operator::decide::boundary::KnownFence,
+    verdict::evidence::{BoundaryFindings, from_status},
+};
+
+/// When this process set a fence or found it lost, and the result. It overrides examinations that began earlier.
+pub(super) type FenceMove = (Instant, KnownFence);
+
+/// The fence, if it was moved after `instant`.
+pub(super) fn moved_after(moved: Option<FenceMove>, instant: Option<Instant>) -> Option<KnownFence> {
+    moved.filter(|(at, _)| instant < Some(*at)).map(|(_, fence)| fence)
+}
+
+#[derive(Default)]
+pub(super) struct ProofEvidence {
+    pub(super) last: Option<Examined>,
+    pub(super) findings: BoundaryFindings,
+    /// The last complete proof, until it is voided.
+    pub(super) proven: Option<Proven>,
+    /// The error of the last examination, if it failed.
+    pub(super) failure: Option<String>,
+    /// Whether the proof was voided. The status must then drop it, even if no examination has succeeded yet.
+    pub(super) was_voided: bool,
+    /// Set while the contract is withdrawn. Only an examination that starts after this time restores it.
+    pub(super) withdrawn_until: Option<Instant>,
+    /// When an activation last found the fence closed and draining, and for which owner.
+    pub(super) draining: Option<FenceMove>,
+    /// Whether the evidence is about a guard whose database issues the lock's epochs.
+    pub(super) is_keyed: bool,
+    /// The last reading of that guard's fences per key.
+    pub(super) keys: Option<KeyFences>,
+}
+
+impl ProofEvidence {
+    /// Restores the evidence from the boundary's status. Also returns whether its verdict was good.
+    pub(super) fn recorded(boundary: &WriteBoundary) -> (Self, bool) {
+        let keys = boundary.status.as_ref().and_then(|status| status.keys);
+        let status = boundary.status.as_ref().filter(|_| !has_outdated_proof(boundary));
+        let proven = status.and_then(|status| status.proof.as_ref()).map(Proven::recorded);
+        let current = status.filter(|status| status.observed_generation == boundary.metadata.generation);
+        let (findings, is_good) = current.map_or_else(Default::default, from_status);
+        (Self { findings, proven, is_keyed: keys.is_some(), keys, ..Self::default() }, is_good)
+    }
+
+    /// Discards the proof, because the store is not the one that was proven.
+    #[must_use]
+    pub(super) fn void(&mut self, cause: &str) -> Option<String> {
+        self.findings.proof = None;
+        self.was_voided = true;
+        self.proven.take().map(|_| format!("the last proof no longer counts: {cause}"))
+    }
+
+    /// Discards the proof, and any proof from an examination that starts before `until`.
+    #[must_use]
+    pub(super) fn withdraw(&mut self, cause: &str, until: Instant) -> Option<String> {
+        let was_valid = self.findings.proof.as_ref().is_some_and(|proof| proof.void.is_none());
+        if was_valid {
+            self.findings.inconclusive = Some(cause.to_owned());
+        }
+        self.withdrawn_until = self.withdrawn_until.max(Some(until));
+        self.void(cause).filter(|_| was_valid)
+    }
+
+    /// Records an examination. A rolled-back fence means that this is not the store that was proven, even if
+    /// everything else matches.
+    #[must_use]
+    pub(super) fn examined(
+        &mut self,
+        mut examined: Examined,
+        is_rolled_back: bool,
+        generation: Option<i64>,
+        date: Timestamp,
+    ) -> Option<String> {
+        let (report, found) = (&examined.report, &examined.report.examination);
+        let void = if report.unproven_reason == Some(reason::DRAINING) {
+            // A drain is expected after a change of the spec, and must not cause a warning.
+            self.proven = None;
+            None
+        } else if report.voids_proof {
+            self.void(found.unfinished.as_deref().unwrap_or("the examination is incomplete"))
+        } else {
+            let proven = self.proven.as_ref();
+            let proven = proven.filter(|proven| proven.generation == generation && !found.server.is_empty());
+            proven.and_then(|proven| proven.void(generation, &found.guard, &found.server))
+        };
+        let (mut findings, proven) =
+            conclude(found, self.proven.as_ref().filter(|_| !is_rolled_back), generation, date);
+        if proven.is_some() && findings.inconclusive.is_some() {
+            // The earlier proof still counts, so its limits do too: the checks that found them may not have
+            // run this time.
+            let new = std::mem::replace(&mut findings.limits, self.findings.limits.clone());
+            findings.limits.extend(new.into_iter().filter(|limit| !self.findings.limits.contains(limit)));
+            findings.not_durable = findings.not_durable.or_else(|| self.findings.not_durable.clone());
+        }
+        (self.findings, self.proven, self.failure) = (findings, proven, None);
+        self.keys = report.keys.or(self.keys).filter(|_| self.is_keyed);
+        if let Some(reason) = report.unproven_reason {
+            self.findings.set_unproven(reason, found.unfinished.as_deref().unwrap_or_default());
+        }
+        if self.proof_delay(&examined).is_some() {
+            (self.proven, self.findings.proof) = (None, None);
+        } else if self.proven.is_some() {
+            self.withdrawn_until = None;
+        }
+        let answers = &mut Arc::make_mut(&mut examined.report).examination.answers;
+        answers.iter_mut().for_each(ProbeResults::forget_refusals);
+        self.last = Some(examined);
+        void
+    }
+
+    /// The time until the next attempt, if the backend or a withdrawal keeps an examination from giving a proof.
+    pub(super) fn proof_delay(&self, examined: &Examined) -> Option<Duration> {
+        match examined.report.unproven_reason {
+            Some(reason::DRAINING) => Some(DRAIN_POLL),
+            Some(_) => Some(REPAIR_DELAY),
+            None => (Some(examined.started) <= self.withdrawn_until).then_some(DRAIN_POLL),
+        }
+    }
+
+    pub(super) fn last_started(&self) -> Option<Instant> {
+        self.last.as_ref().map(|last| last.started)
+    }
+
+    /// The fence that the last examination read.
+    pub(super) fn last_fence(&self) -> Option<KnownFence> {
+        Some(self.last.as_ref()?.report.examination.fence.as_ref().map(Fence::owner))
+    }
+
+    /// Whether a boundary with this fence has yet to reach the lock's floor or its newest owner.
+    pub(super) fn is_behind(&self, moved_by: MovedBy, fence: Option<Epoch>) -> bool {
+        if self.is_keyed {
+            // The epochs may pass the floor's value before the floor is applied.
+            return self.keys.map_or(0, |keys| keys.applied_floor) < moved_by.floor().unwrap_or_default();
+        }
+        fence < moved_by.newest()
+    }
+
+    /// The findings for the verdict.
+    pub(super) fn for_verdict(
+        &self,
+        boundary: &WriteBoundary,
+        moved: Option<FenceMove>,
+        date: Timestamp,
+    ) -> BoundaryFindings {
+        let mut findings = self.findings.clone();
+        if let Some(cause) = &self.failure {
+            // Report the failed examination. Earlier evidence still counts until it expires.
+            findings.inconclusive = Some(cause.clone());
+            findings.examined = false;
+        }
+        if let Some(proof) = &mut findings.proof {
+            proof.at = proof_to_publish(boundary, self.proven.as_ref(), date)
+                .map_or(proof.at, |published| published.proven_at.0);
+        }
+        // Another replica may finish the drain first. An older reading must not contradict its active grant.
+        let latest = [moved, self.draining.clone()].into_iter().flatten().max_by_key(|(at, _)| *at);
+        if let Some(fence) = moved_after(latest, self.last_started()) {
+            findings.is_unfenced = fence.is_none();
+            findings.fence = fence;
+        }
+        findings
+    }
+}

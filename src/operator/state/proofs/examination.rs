@@ -1,0 +1,125 @@
+//! Runs one examination.
+
+use std::{sync::Arc, time::Duration};
+
+use k8s_openapi::jiff::Timestamp;
+use tokio::{sync::Semaphore, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+use super::observed_writes;
+use crate::{
+    api::{self, LimitName, ShortDuration},
+    boundary::{
+        Backend, BackendError, ExamineError, ExamineRequest, Report, Urgency,
+        proof::{NamedLimit, OtherGuard},
+    },
+    operator::state::{background::JobFailure, interner::Interner},
+    verdict::claims::{self, Claims},
+};
+
+/// The maximum number of concurrent examinations. It is high because those that wait for an unresponsive
+/// database count too.
+const MAX_CONCURRENT: usize = 512;
+/// The time between two examinations while claims are overdue or could not be read.
+const CLAIMS_POLL: Duration = Duration::from_mins(1);
+
+/// The parameters of an examination.
+pub(crate) struct ExaminationJob {
+    pub(crate) backend: Arc<dyn Backend>,
+    /// The parts of the request that come from the lock. The others are set when the examination starts.
+    pub(crate) request: ExamineRequest,
+    /// Whether the boundary's database issues the lock's epochs. `None` if the lock is missing or malformed.
+    pub(crate) is_keyed: Option<bool>,
+    pub(crate) expect_claims_every: Option<ShortDuration>,
+    pub(crate) timeout: Duration,
+    /// Whether the specs that these parameters come from are unchanged. Asked after the backend's queue.
+    pub(crate) is_current: Box<dyn FnOnce() -> bool + Send>,
+}
+
+/// An examination that returned a report.
+#[derive(Clone)]
+pub(super) struct Examined {
+    /// When it left the backend's queue.
+    pub(super) started: Instant,
+    pub(super) duration: Duration,
+    /// The report, without the guards of other boundaries and the writers of mode Observe.
+    pub(super) report: Arc<Report>,
+    pub(super) other_guards: Arc<[Arc<OtherGuard>]>,
+    /// The counts for `status.observed`.
+    pub(super) observed: Option<api::Observed>,
+    /// The time after which the claims must be read again, if the spec expects them regularly.
+    pub(super) check_claims_after: Option<Duration>,
+}
+
+/// What the examinations of one shard share.
+pub(super) struct Runner {
+    permits: Semaphore,
+    other_guards: Interner<OtherGuard>,
+}
+
+impl Default for Runner {
+    fn default() -> Self {
+        Self { permits: Semaphore::new(MAX_CONCURRENT), other_guards: Interner::default() }
+    }
+}
+
+impl Runner {
+    /// Runs an examination once the backend has capacity and a permit is available. Returns `None` if it did not
+    /// start, because `dequeue` was cancelled or its specs changed.
+    pub(super) async fn examine(
+        self: Arc<Self>,
+        ExaminationJob { backend, request, expect_claims_every, timeout, is_current, .. }: ExaminationJob,
+        urgency: Urgency,
+        dequeue: CancellationToken,
+        date: Timestamp,
+    ) -> Result<Option<Examined>, JobFailure> {
+        let Some(report) = dequeue.run_until_cancelled(backend.queue_report(&request, urgency)).await else {
+            return Ok(None);
+        };
+        let _permit = self.permits.acquire().await.map_err(|error| error.to_string())?;
+        // It may install a guard, which must not happen for a boundary or a lock that is gone.
+        if !is_current() {
+            return Ok(None);
+        }
+        let started = Instant::now();
+        let result = tokio::time::timeout(timeout, report).await;
+        let mut report =
+            result.unwrap_or_else(|_| Err(BackendError::TimedOut(timeout).into())).map_err(|error| {
+                JobFailure {
+                    voids_proof: matches!(error, ExamineError::VoidsProof(_)),
+                    ..error.to_string().into()
+                }
+            })?;
+        let check_claims_after =
+            expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
+        let others = std::mem::take(&mut report.examination.others);
+        let observed = observed_writes::summarize(&report, date);
+        report.observed_writers = Vec::new();
+        Ok(Some(Examined {
+            started,
+            duration: started.elapsed(),
+            report: Arc::new(report),
+            other_guards: others.into_iter().map(|guard| self.other_guards.intern(guard)).collect(),
+            observed,
+            check_claims_after,
+        }))
+    }
+}
+
+/// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
+/// again. An incomplete examination may not have read them, and keeps the earlier limits.
+fn check_claims(report: &mut Report, expected: ShortDuration, now: Timestamp) -> Duration {
+    if report.examination.unfinished.is_some() {
+        return CLAIMS_POLL;
+    }
+    match claims::assess(expected, report.last_claim_at, now) {
+        Claims::Recent(remaining) => remaining,
+        Claims::Overdue(detail) => {
+            let limits = &mut report.examination.limits;
+            if limits.iter().all(|limit| limit.name != LimitName::NoClaimSeen) {
+                limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail });
+            }
+            CLAIMS_POLL
+        }
+    }
+}

@@ -1,0 +1,459 @@
+//! The transitions of one boundary's proof. Pure: each method is an event, and takes the time.
+//!
+//! `now` orders the events of this process. `date` is the same moment as a status shows it.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use tokio::time::Instant;
+
+use super::{
+    drills::Drills,
+    evidence::{FenceMove, ProofEvidence, moved_after},
+    examination::Examined,
+    publication::Publication,
+    schedule::{ExaminationStart, MIN_EXAMINATION_GAP, REEXAMINE_DELAY, Schedule},
+};
+use crate::{
+    api::{WriteBoundary, WriteBoundaryStatus},
+    boundary::{ExamineRequest, Fence, MovedBy, Urgency},
+    operator::{
+        decide::boundary::{fence_epoch, has_published_proof, is_rolled_back},
+        objects::key::key_of,
+        state::{
+            background::Progress,
+            schedule::{interval, next_slot},
+        },
+        write::boundary_conflicts::Overwrite,
+    },
+    verdict::evidence::BoundaryFindings,
+};
+
+pub(super) struct Lifecycle {
+    pub(super) schedule: Schedule,
+    pub(super) evidence: ProofEvidence,
+    pub(super) publication: Publication,
+    pub(super) drills: Drills,
+    predates_leadership: bool,
+}
+
+/// What a reconcile knows, apart from the boundary.
+pub(super) struct Reconcile {
+    /// The progress of the current examination. It has no result if it left the queue without starting.
+    pub(super) progress: Option<Progress<Option<Examined>>>,
+    /// Whether that examination or a discarded one is running. Another one would use the same canary.
+    pub(super) is_running: bool,
+    pub(super) moved: Option<FenceMove>,
+    pub(super) moved_by: MovedBy,
+    pub(super) expects_claims: bool,
+}
+
+/// What follows a reconcile.
+pub(super) enum Next {
+    Wait(Duration),
+    /// The end of the running examination requeues the boundary.
+    AwaitExamination,
+    Examine {
+        ends_backoff: bool,
+    },
+}
+
+impl Lifecycle {
+    /// Starts from the boundary's status. `previous` is from before a change of the spec or of leadership.
+    pub(super) fn new(
+        boundary: &WriteBoundary,
+        previous: Option<Self>,
+        now: Instant,
+        date: Timestamp,
+    ) -> Self {
+        let (evidence, is_good) = ProofEvidence::recorded(boundary);
+        // A good proof keeps its schedule, unless it is dated in the future.
+        let proven = evidence.proven.as_ref().filter(|_| is_good);
+        let age = proven.and_then(|proven| Duration::try_from(date.duration_since(proven.at)).ok());
+        let wait = age.map_or(Duration::ZERO, |age| interval(&boundary.spec).saturating_sub(age));
+        let mut next = Self {
+            schedule: Schedule::new(now + wait),
+            evidence,
+            publication: Publication::default(),
+            drills: Drills {
+                running: None,
+                last: boundary.status.as_ref().and_then(|status| status.drill.clone()),
+            },
+            predates_leadership: false,
+        };
+        let Some(previous) = previous else { return next };
+        next.publication.refused = previous.publication.refused;
+        next.publication.unreported = previous.publication.unreported;
+        if !previous.predates_leadership {
+            next.schedule.due = now;
+            next.evidence.findings = BoundaryFindings::default();
+            next.drills.last = previous.drills.last;
+        }
+        next
+    }
+
+    /// Leadership changed, so another replica may have newer evidence. Only the refused writes remain to be reported.
+    pub(super) fn leadership_changed(&mut self) {
+        self.predates_leadership = true;
+        (self.evidence.last, self.evidence.proven) = (None, None);
+        (self.publication.unreported.fence, self.publication.unreported.void) = (None, None);
+        self.publication.conflict.end();
+        self.drills = Drills::default();
+    }
+
+    /// The store changed.
+    pub(super) fn changed(&mut self, now: Instant) {
+        self.schedule.reexamine(now);
+        self.schedule.hurry(now);
+    }
+
+    /// The lock changed to or from `epochs: Database`, which needs another guard. The caller must discard any
+    /// running examination.
+    pub(super) fn epoch_source_changed(&mut self, now: Instant) {
+        (self.evidence.is_keyed, self.evidence.keys) = (!self.evidence.is_keyed, None);
+        self.publication.report_void(self.evidence.void("the lock's source of epochs changed"));
+        self.drills.running = None;
+        self.schedule.hurry(now);
+    }
+
+    /// An activation failed. They are retried often, so this has no effect once the proof is gone.
+    pub(super) fn activation_failed(&mut self, now: Instant) {
+        if self.evidence.proven.is_some() {
+            self.schedule
+                .bring_forward(self.evidence.last_started().map_or(now, |at| at + MIN_EXAMINATION_GAP));
+        }
+    }
+
+    /// A fence was set. An examination that found none is repeated, but not continuously if it is lost again.
+    pub(super) fn fence_set(&mut self) {
+        if let Some(last) = self.evidence.last.as_ref().filter(|last| last.report.examination.fence.is_none())
+        {
+            self.schedule.bring_forward(last.started + MIN_EXAMINATION_GAP);
+        }
+    }
+
+    /// The contract is withdrawn. Examinations that start before `until` cannot restore it.
+    pub(super) fn withdraw(&mut self, cause: &str, until: Instant) {
+        self.publication.report_void(self.evidence.withdraw(cause, until));
+        self.schedule.bring_forward(until);
+    }
+
+    /// Moves the end of a withdrawal. Returns false if the contract is not withdrawn.
+    pub(super) fn hold_withdrawal(&mut self, until: Instant) -> bool {
+        let Some(end) = &mut self.evidence.withdrawn_until else { return false };
+        *end = until;
+        self.schedule.bring_forward(until);
+        true
+    }
+
+    /// Whether `next` may replace the recorded status. A conflict with another replica may cause an examination.
+    pub(super) fn may_record(
+        &mut self,
+        boundary: &WriteBoundary,
+        next: &WriteBoundaryStatus,
+        now: Instant,
+        date: Timestamp,
+    ) -> bool {
+        let (examined_at, interval) = (self.evidence.last_started(), interval(&boundary.spec));
+        let overwrite =
+            self.publication.conflict.may_record(boundary, next, examined_at, interval, now, date);
+        if overwrite == Overwrite::AfterEarlyExamination {
+            self.schedule.reexamine(now);
+        }
+        overwrite == Overwrite::Now
+    }
+
+    /// The boundary is reconciled: follows its status, and records the progress of its examination.
+    pub(super) fn reconciled(
+        &mut self,
+        boundary: &WriteBoundary,
+        Reconcile { progress, is_running, moved, moved_by, expects_claims }: Reconcile,
+        now: Instant,
+        date: Timestamp,
+    ) -> Next {
+        self.follow_status(boundary, now);
+        match progress {
+            None => {}
+            Some(Progress::Done(None)) => self.drills.running = None,
+            Some(Progress::Done(Some(examined))) => self.examined(boundary, examined, moved, now, date),
+            Some(Progress::Failed(failure, backoff)) => {
+                self.failed(failure.cause, failure.voids_proof, now);
+                let has_changed = self.schedule.needs_reexamination && !is_running;
+                if !backoff.is_zero() && !has_changed && self.drills.pending(boundary).is_none() {
+                    return Next::Wait(backoff);
+                }
+            }
+            Some(Progress::Running) => {
+                if self.drills.pending(boundary).is_some()
+                    || moved_by.floor() > self.schedule.moved_by.floor()
+                {
+                    self.schedule.urgency = Urgency::Urgent;
+                }
+                return Next::AwaitExamination;
+            }
+        }
+        let mut ends_backoff = self.schedule.needs_reexamination;
+        if let Some(request) = self.drills.pending(boundary) {
+            // A drill ignores the schedule, and needs an examination that starts after the request.
+            self.schedule.urgency = Urgency::Urgent;
+            if is_running {
+                return Next::AwaitExamination;
+            }
+            self.drills.start(request, boundary.metadata.generation, now, date);
+            (self.schedule.due, ends_backoff) = (now, true);
+        }
+        self.follow_lock(boundary, moved_by, is_running, now);
+        if expects_claims && self.schedule.start.at.is_none() {
+            // Only an examination shows when the next claim is due, and this process has started none.
+            self.schedule.due = now;
+        }
+        match self.schedule.due - now {
+            wait if !wait.is_zero() => Next::Wait(wait),
+            _ if is_running => Next::AwaitExamination,
+            _ => Next::Examine { ends_backoff },
+        }
+    }
+
+    /// An examination starts. Completes its request.
+    pub(super) fn started(
+        &mut self,
+        boundary: &WriteBoundary,
+        request: &mut ExamineRequest,
+        date: Timestamp,
+    ) {
+        let status = boundary.status.as_ref();
+        let fence = status.and_then(|status| status.fence.as_ref());
+        request.repair = self.evidence.findings.guard_altered.is_some();
+        request.is_known = fence.is_some() || has_published_proof(boundary);
+        request.is_activated = fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
+        request.moved_by = self.schedule.moved_by;
+        // Any change from here on triggers another examination.
+        self.schedule.needs_reexamination = false;
+        self.schedule.start = ExaminationStart {
+            at: Some(date),
+            // The highest epoch of all keys cannot be compared with the fence of another kind of guard.
+            epoch: status
+                .filter(|status| !self.evidence.is_keyed || status.keys.is_some())
+                .and_then(fence_epoch),
+            counter: status.and_then(|status| status.guard_counter),
+        };
+    }
+
+    /// Follows what another replica has recorded: a withdrawal of the contract, or a higher fence.
+    fn follow_status(&mut self, boundary: &WriteBoundary, now: Instant) {
+        let had_proof = std::mem::replace(&mut self.publication.has_proof, has_published_proof(boundary));
+        let is_withdrawn =
+            had_proof && !self.publication.has_proof && boundary.spec.service_account.is_some();
+        if is_withdrawn && self.evidence.proven.is_some() {
+            self.withdraw("another operator replica withdrew the proof", now);
+        }
+        self.reread_overtaken_fence(boundary, now);
+    }
+
+    /// A reading that another replica has overtaken looks like a restore in the same moment, so it is repeated.
+    fn reread_overtaken_fence(&mut self, boundary: &WriteBoundary, now: Instant) {
+        if self.publication.discard_overtaken_fence(boundary) {
+            self.schedule.bring_forward(now + REEXAMINE_DELAY);
+        }
+    }
+
+    /// Examines the boundary if the lock's coordinator changed to or from a Lease, a user raised the floor, or a
+    /// new owner took the fence of another boundary. A missing or malformed lock changes nothing.
+    fn follow_lock(&mut self, boundary: &WriteBoundary, moved_by: MovedBy, is_running: bool, now: Instant) {
+        if moved_by == MovedBy::Unknown || moved_by == self.schedule.moved_by {
+            return;
+        }
+        let read = self.evidence.last_fence().map(|fence| fence.map(|(epoch, _)| epoch));
+        let fence = read.unwrap_or_else(|| fence_epoch(boundary.status.as_ref()?));
+        let is_raised = read.is_some() && moved_by.floor() != self.schedule.moved_by.floor();
+        if is_raised || self.evidence.is_behind(moved_by, fence) {
+            self.schedule.hurry(now);
+            self.schedule.needs_reexamination = is_running;
+        }
+        self.schedule.moved_by = moved_by;
+    }
+
+    /// An examination ended without a report.
+    fn failed(&mut self, cause: String, voids_proof: bool, now: Instant) {
+        if voids_proof {
+            self.publication.report_void(self.evidence.void(&cause));
+        }
+        self.drills.failed(&cause, now);
+        self.evidence.failure = Some(cause);
+        self.publication.checked_at = self.schedule.start.at;
+    }
+
+    /// An examination returned a report.
+    fn examined(
+        &mut self,
+        boundary: &WriteBoundary,
+        examined: Examined,
+        moved: Option<FenceMove>,
+        now: Instant,
+        date: Timestamp,
+    ) {
+        let Self { schedule, evidence, publication, drills, .. } = self;
+        let (report, found) = (&examined.report, &examined.report.examination);
+        let epoch = found.fence.as_ref().map(|fence| fence.epoch);
+        let was_moved = moved_after(moved, Some(examined.started)).is_some();
+        let is_lower = epoch < schedule.start.epoch;
+        // The highest epoch of all keys keeps rising, and another replica may have recorded a later reading.
+        // It is news only if it is below one that was recorded before this examination.
+        let is_news = if evidence.is_keyed { report.keys.is_some() && is_lower } else { !was_moved };
+        let is_rolled_back = is_news && is_lower && is_rolled_back(boundary, epoch);
+        let is_damaged = found.guard_altered.is_some() || is_rolled_back && found.unfinished.is_some();
+        let is_same_server =
+            evidence.last.as_ref().is_none_or(|last| last.report.examination.server == found.server);
+        let claims_delay = examined.check_claims_after.map(|delay| delay.max(MIN_EXAMINATION_GAP));
+        let delay = [claims_delay, evidence.proof_delay(&examined)].into_iter().flatten().min();
+
+        drills.examined(&examined);
+        publication.count_refusals(found.refused, is_same_server, schedule.start);
+        publication.unreported.fence = is_news.then(|| found.fence.as_ref().map(Fence::owner));
+        (publication.found_rollback, publication.checked_at) = (is_rolled_back, schedule.start.at);
+        publication.report_void(evidence.examined(
+            examined,
+            is_rolled_back,
+            boundary.metadata.generation,
+            date,
+        ));
+
+        let needs_repair = is_damaged || evidence.is_behind(schedule.moved_by, epoch);
+        let slot = next_slot(&key_of(boundary), interval(&boundary.spec), now);
+        schedule.examined(was_moved && epoch.is_none(), needs_repair, slot, now);
+        if let Some(delay) = delay {
+            schedule.bring_forward(now + delay);
+        }
+        self.reread_overtaken_fence(boundary, now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::{
+        api::{KeyFences, LimitName},
+        backends::memory::Memory,
+        boundary::{
+            Backend, Report,
+            proof::{Examination, NamedLimit},
+        },
+        epoch::Epoch,
+        operator::state::proofs::schedule::REPAIR_DELAY,
+    };
+
+    fn boundary(spec: &serde_json::Value) -> WriteBoundary {
+        serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap()
+    }
+
+    fn postgres() -> WriteBoundary {
+        boundary(&json!({"lockRef": {"name": "a"}, "type": "Postgres"}))
+    }
+
+    async fn passing() -> Examination {
+        Memory::default().examine(&ExamineRequest::default()).await.unwrap()
+    }
+
+    /// Records an examination that starts and ends at `now`.
+    fn examine(state: &mut Lifecycle, boundary: &WriteBoundary, report: impl Into<Report>, now: Instant) {
+        let examined = Examined {
+            started: now,
+            duration: Duration::ZERO,
+            report: Arc::new(report.into()),
+            other_guards: Arc::default(),
+            observed: None,
+            check_claims_after: None,
+        };
+        state.examined(boundary, examined, None, now, Timestamp::UNIX_EPOCH);
+    }
+
+    #[tokio::test]
+    async fn only_a_later_examination_restores_a_withdrawn_proof() {
+        let spec =
+            json!({"lockRef": {"name": "a"}, "type": "ServiceAccount", "serviceAccount": {"name": "c"}});
+        let (boundary, passing, now) = (boundary(&spec), passing().await, Instant::now());
+        let is_proven_by = |state: &mut Lifecycle, started| {
+            examine(state, &boundary, passing.clone(), started);
+            state.evidence.findings.proof.is_some()
+        };
+        for by_other_replica in [false, true] {
+            let mut state = Lifecycle::new(&boundary, None, now, Timestamp::UNIX_EPOCH);
+            assert!(is_proven_by(&mut state, now));
+            state.follow_status(&boundary, now);
+            assert!(state.evidence.proven.is_some(), "an unpublished proof was not withdrawn");
+            if by_other_replica {
+                state.publication.has_proof = true;
+                state.follow_status(&boundary, now);
+            } else {
+                state.withdraw("a server did not confirm", now);
+            }
+            assert!(state.evidence.findings.proof.is_none() && state.publication.unreported.void.is_some());
+            assert!(!is_proven_by(&mut state, now));
+            assert!(is_proven_by(&mut state, now + Duration::from_secs(1)));
+        }
+    }
+
+    #[tokio::test]
+    async fn change_of_the_epoch_source_voids_the_proof_and_only_the_applied_floor_counts() {
+        let (boundary, passing, now) = (postgres(), passing().await, Instant::now());
+        let mut state = Lifecycle::new(&boundary, None, now, Timestamp::UNIX_EPOCH);
+        state.schedule.moved_by = MovedBy::Owners { floor: 100, newest: None };
+        // Returns whether the next examination is early.
+        let is_early_after = |state: &mut Lifecycle, applied_floor: Option<u64>| {
+            let keys = applied_floor.map(|applied_floor| KeyFences { estimated_count: 0, applied_floor });
+            examine(state, &boundary, Report { keys, ..passing.clone().into() }, now);
+            state.schedule.due <= now + REPAIR_DELAY
+        };
+        is_early_after(&mut state, None);
+        for is_keyed in [true, false] {
+            assert!(state.evidence.findings.proof.is_some());
+            state.epoch_source_changed(now);
+            let evidence = &state.evidence;
+            assert!(
+                evidence.findings.proof.is_none() && evidence.proven.is_none() && evidence.keys.is_none()
+            );
+            assert_eq!((evidence.is_keyed, state.schedule.due), (is_keyed, now));
+            if is_keyed {
+                assert_eq!([0, 100].map(|applied| is_early_after(&mut state, Some(applied))), [true, false]);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_fence_that_another_replica_raised_during_the_examination_is_not_a_rollback() {
+        let status = serde_json::from_value(json!({"fence": {"epoch": 8}})).unwrap();
+        let (boundary, now) = (WriteBoundary { status, ..postgres() }, Instant::now());
+        let fence = Some(Fence { epoch: Epoch::new(7).unwrap(), holder: None });
+        let examination = Examination { fence, ..passing().await };
+        for (epoch_at_start, is_rollback) in [(0, false), (7, false), (8, true)] {
+            let mut state = Lifecycle::new(&boundary, None, now, Timestamp::UNIX_EPOCH);
+            state.schedule.start.epoch = Epoch::new(epoch_at_start).ok();
+            examine(&mut state, &boundary, examination.clone(), now);
+            assert_eq!(state.publication.unreported.fence.is_some(), is_rollback, "{epoch_at_start}");
+            assert!(is_rollback || state.schedule.due <= now + REEXAMINE_DELAY, "it is read again");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_incomplete_examination_keeps_a_proof_only_together_with_its_limits() {
+        let (boundary, clean, now) = (postgres(), passing().await, Instant::now());
+        let mut state = Lifecycle::new(&boundary, None, now, Timestamp::UNIX_EPOCH);
+        let mut after = |found: &Examination, voids_proof| {
+            examine(&mut state, &boundary, Report { voids_proof, ..found.clone().into() }, now);
+            let findings = &state.evidence.findings;
+            (findings.proof.is_some(), findings.limits.len(), findings.not_durable.is_some())
+        };
+        let limits = vec![NamedLimit { name: LimitName::FailoverMayForget, detail: String::new() }];
+        let limited = Examination { limits, not_durable: Some("fsync is off".into()), ..clean.clone() };
+        let incomplete = Examination { answers: None, unfinished: Some("timeout".into()), ..clean.clone() };
+        assert_eq!(after(&limited, false), (true, 1, true));
+        assert_eq!(after(&incomplete, false), (true, 1, true));
+        assert_eq!(after(&clean, false), (true, 0, false));
+        assert_eq!(after(&incomplete, true), (false, 0, false));
+        assert_eq!(after(&incomplete, false), (false, 0, false), "a void proof does not come back");
+    }
+}

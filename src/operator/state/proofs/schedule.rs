@@ -1,0 +1,78 @@
+//! When a boundary is examined next, and how urgently. Pure.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use tokio::time::Instant;
+
+use crate::{
+    boundary::{MovedBy, Urgency},
+    epoch::Epoch,
+};
+
+/// The delay before repeating an examination during which the boundary changed.
+pub(super) const REEXAMINE_DELAY: Duration = Duration::from_secs(1);
+/// The interval between examinations while only a drain delays the proof.
+pub(super) const DRAIN_POLL: Duration = Duration::from_secs(2);
+/// The minimum time from one examination to an early one that a new fence or a failed activation triggers.
+pub(super) const MIN_EXAMINATION_GAP: Duration = Duration::from_secs(5);
+/// The delay before an altered guard is reinstalled: long enough for the finding to be visible, short enough
+/// to limit the exposure.
+pub(super) const REPAIR_DELAY: Duration = Duration::from_secs(10);
+
+pub(super) struct Schedule {
+    pub(super) due: Instant,
+    /// The urgency of the next or running examination.
+    pub(super) urgency: Urgency,
+    /// Whether the boundary changed in a way that a running examination may have missed.
+    pub(super) needs_reexamination: bool,
+    /// The party that moves the fence, according to the last known state of the lock.
+    pub(super) moved_by: MovedBy,
+    /// The start of the latest examination.
+    pub(super) start: ExaminationStart,
+}
+
+/// The date at which an examination was started, and what the status showed then. Another replica may record
+/// later readings while it runs.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ExaminationStart {
+    pub(super) at: Option<Timestamp>,
+    pub(super) epoch: Option<Epoch>,
+    pub(super) counter: Option<u64>,
+}
+
+impl Schedule {
+    pub(super) fn new(due: Instant) -> Self {
+        let start = ExaminationStart::default();
+        Self { due, urgency: Urgency::Routine, needs_reexamination: false, moved_by: MovedBy::Unknown, start }
+    }
+
+    /// Makes the next examination due at `latest`, unless it is due earlier.
+    pub(super) fn bring_forward(&mut self, latest: Instant) {
+        self.due = self.due.min(latest);
+    }
+
+    /// Makes an urgent examination due now.
+    pub(super) fn hurry(&mut self, now: Instant) {
+        (self.due, self.urgency) = (now, Urgency::Urgent);
+    }
+
+    /// Makes an examination due now, which follows any that is running.
+    pub(super) fn reexamine(&mut self, now: Instant) {
+        (self.due, self.needs_reexamination) = (now, true);
+    }
+
+    /// Schedules the successor of an examination. `was_early` means that it ran before the fence existed, and so
+    /// could not run all probes. `slot` is the regular time.
+    pub(super) fn examined(&mut self, was_early: bool, needs_repair: bool, slot: Instant, now: Instant) {
+        let has_changed = std::mem::take(&mut self.needs_reexamination);
+        self.urgency = if has_changed || needs_repair { Urgency::Urgent } else { Urgency::Routine };
+        self.due = if has_changed || was_early {
+            now + REEXAMINE_DELAY
+        } else if needs_repair {
+            now + REPAIR_DELAY
+        } else {
+            slot
+        };
+    }
+}

@@ -1,0 +1,536 @@
+//! The proofs of all boundaries of a shard. Each is examined on its own schedule, so an unresponsive database
+//! delays no other boundary's proof and no lock's epoch.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::{
+    drills::drill_to_publish,
+    evidence::{FenceMove, ProofEvidence, moved_after},
+    examination::{ExaminationJob, Examined, Runner},
+    lifecycle::{Lifecycle, Next, Reconcile},
+    observed_writes,
+    publication::proof_to_publish,
+};
+use crate::{
+    api::{self, BoundaryStatusAdditions, Drill, WriteBoundary, WriteBoundaryStatus},
+    boundary::{
+        Owner, Report, Urgency,
+        proof::{self, OtherGuard},
+    },
+    operator::{
+        decide::boundary::{KnownFence, UnreportedResults},
+        objects::key::{Key, key_of},
+        state::{background::Progress, periodic::PeriodicJob, schedule::refresh_interval},
+    },
+    util::text::truncate_to_seconds,
+    verdict::evidence::BoundaryFindings,
+};
+
+/// The examinations and proofs of one shard. [`Lifecycle`] describes the events.
+#[derive(Default)]
+pub(crate) struct Proofs {
+    records: PeriodicJob<Record, Option<Examined>>,
+    /// The last move of each fence. It may precede the boundary's record, and outlasts a change of its spec.
+    moved: Mutex<HashMap<Key, FenceMove>>,
+    runner: Arc<Runner>,
+}
+
+struct Record {
+    state: Lifecycle,
+    /// The urgency with which the latest examination was queued. Dropping the guard takes it out of the
+    /// backend's queue, unless it has started.
+    queued: Option<(Urgency, DropGuard)>,
+}
+
+impl Record {
+    /// Applies an event. A routine examination that has become urgent leaves its queue.
+    fn apply<T>(&mut self, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> T {
+        let result = event(&mut self.state, Instant::now());
+        self.queued.take_if(|(urgency, _)| *urgency != self.state.schedule.urgency);
+        result
+    }
+}
+
+impl Proofs {
+    fn apply<T>(&self, key: &Key, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> Option<T> {
+        self.records.with(key, |record| record.apply(event))
+    }
+
+    /// Reads the state, unless it predates the boundary's spec or a change of leadership.
+    fn current<T>(&self, boundary: &WriteBoundary, read: impl FnOnce(&Lifecycle) -> Option<T>) -> Option<T> {
+        self.records.current(boundary, |record| read(&record.state))
+    }
+
+    fn last_move(&self, key: &Key) -> Option<FenceMove> {
+        self.moved.lock().get(key).cloned()
+    }
+
+    /// Collects a finished examination and starts one if it is due. Returns the finished one's probe results
+    /// and the requeue delay.
+    pub(crate) fn drive(
+        &self,
+        boundary: &WriteBoundary,
+        mut job: ExaminationJob,
+        date: Timestamp,
+        wake: impl FnOnce() + Send + 'static,
+    ) -> (Option<Vec<api::ProbeResult>>, Duration) {
+        let create = |previous: Option<Record>| Record {
+            state: Lifecycle::new(boundary, previous.map(|record| record.state), Instant::now(), date),
+            queued: None,
+        };
+        self.records.drive(boundary, create, |record, run| {
+            if job.is_keyed.is_some_and(|is_keyed| is_keyed != record.state.evidence.is_keyed) {
+                record.apply(Lifecycle::epoch_source_changed);
+                run.discard();
+            }
+            let reconcile = Reconcile {
+                progress: run.collect(),
+                is_running: run.is_running(),
+                moved: self.last_move(&key_of(boundary)),
+                moved_by: job.request.moved_by,
+                expects_claims: job.expect_claims_every.is_some(),
+            };
+            let probes = match &reconcile.progress {
+                Some(Progress::Done(Some(examined))) => {
+                    Some(proof::results(&proof::outcomes(&examined.report.examination)))
+                }
+                _ => None,
+            };
+            match record.apply(|state, now| state.reconciled(boundary, reconcile, now, date)) {
+                Next::Wait(wait) => return (probes, wait),
+                Next::AwaitExamination => return (probes, job.timeout),
+                Next::Examine { ends_backoff: true } => run.discard(),
+                Next::Examine { ends_backoff: false } => {}
+            }
+            record.state.started(boundary, &mut job.request, date);
+            let (urgency, dequeue, timeout) =
+                (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
+            record.queued = Some((urgency, dequeue.clone().drop_guard()));
+            run.start(Arc::clone(&self.runner).examine(job, urgency, dequeue, date), wake);
+            (probes, timeout)
+        })
+    }
+
+    /// Makes an examination due now, because the boundary changed.
+    pub(crate) fn examine_now(&self, key: &Key) {
+        self.apply(key, Lifecycle::changed);
+    }
+
+    pub(crate) fn activation_failed(&self, key: &Key) {
+        self.apply(key, Lifecycle::activation_failed);
+    }
+
+    /// Withdraws the boundary's contract. Examinations that start within `timeout` cannot restore it.
+    pub(crate) fn withdraw(&self, key: &Key, cause: &str, timeout: Duration) {
+        self.apply(key, |state, now| state.withdraw(cause, now + timeout));
+    }
+
+    /// Makes a withdrawal last for `duration` from now. Returns false if the contract is not withdrawn.
+    pub(crate) fn hold_withdrawal(&self, key: &Key, duration: Duration) -> bool {
+        self.apply(key, |state, now| state.hold_withdrawal(now + duration)).unwrap_or(false)
+    }
+
+    /// Records that the fence is closed for `owner` and drains. This affects the verdict only, because
+    /// `status.fence` must not show the owner before it is admitted.
+    pub(crate) fn fence_draining(&self, key: &Key, owner: &Owner) {
+        let fence = Some((owner.epoch, owner.holder().to_owned()));
+        self.apply(key, |state, now| state.evidence.draining = Some((now, fence)));
+    }
+
+    /// Records the success of an activation that began at `started`. An activation keeps running when its grant
+    /// is replaced, so its response can arrive after that of a later epoch.
+    pub(crate) fn fence_activated(&self, key: &Key, owner: &Owner, started: Instant) {
+        if moved_after(self.last_move(key), Some(started))
+            .flatten()
+            .is_none_or(|(epoch, _)| epoch <= owner.epoch)
+        {
+            self.fence_moved(key, Some((owner.epoch, owner.holder().to_owned())));
+        }
+    }
+
+    /// Records that a fence was moved by an activation, or lost (`None`).
+    pub(crate) fn fence_moved(&self, key: &Key, fence: KnownFence) {
+        if fence.is_some() {
+            self.apply(key, |state, _| state.fence_set());
+        }
+        self.moved.lock().insert(key.clone(), (Instant::now(), fence));
+    }
+
+    /// Whether `next` may replace the recorded status, which another replica may have written.
+    pub(crate) fn may_record(
+        &self,
+        boundary: &WriteBoundary,
+        next: &WriteBoundaryStatus,
+        date: Timestamp,
+    ) -> bool {
+        self.apply(&key_of(boundary), |state, now| state.may_record(boundary, next, now, date))
+            .unwrap_or(true)
+    }
+
+    /// Marks all results as reported and `status` as recorded.
+    pub(crate) fn mark_reported(&self, key: &Key, status: &WriteBoundaryStatus) {
+        self.apply(key, |state, _| state.publication.reported(status));
+    }
+
+    /// Discards this process's evidence in favour of the boundaries' statuses, after a change of leadership.
+    pub(crate) fn reset_caches(&self) {
+        self.records.outdate_all(|record| record.state.leadership_changed());
+        self.moved.lock().clear();
+    }
+
+    /// Drops all state of a deleted boundary. A new boundary of the same name waits for the running
+    /// examination, because both would use the same canary.
+    pub(crate) fn forget(&self, key: &Key) {
+        self.records.abandon(key);
+        self.moved.lock().remove(key);
+    }
+
+    /// The evidence for a boundary's verdict.
+    pub(crate) fn evidence(&self, boundary: &WriteBoundary, date: Timestamp) -> BoundaryFindings {
+        let read = |evidence: &ProofEvidence| {
+            evidence.for_verdict(boundary, self.last_move(&key_of(boundary)), date)
+        };
+        let own = self.current(boundary, |state| Some(read(&state.evidence)));
+        own.unwrap_or_else(|| read(&ProofEvidence::recorded(boundary).0))
+    }
+
+    /// The fence that this process set, unless an examination has read it since.
+    pub(crate) fn moved_to(&self, key: &Key) -> Option<KnownFence> {
+        let examined_at = self.records.with(key, |record| record.state.evidence.last_started()).flatten();
+        moved_after(self.last_move(key), examined_at)
+    }
+
+    /// The latest fence from an activation or an examination, or `None` if this process has not seen it.
+    pub(crate) fn fence(&self, key: &Key) -> Option<KnownFence> {
+        self.moved_to(key).or_else(|| self.records.with(key, |record| record.state.evidence.last_fence())?)
+    }
+
+    /// The report of this process's last examination of the boundary, if any.
+    pub(crate) fn last(&self, boundary: &WriteBoundary) -> Option<Arc<Report>> {
+        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.report)))
+    }
+
+    /// The results that await [`Proofs::mark_reported`]. Omits a fence reading if the fence has moved since.
+    pub(crate) fn unreported(&self, key: &Key) -> UnreportedResults {
+        let was_moved = self.moved_to(key).is_some();
+        let unreported =
+            self.records.with(key, |record| record.state.publication.unreported.clone()).unwrap_or_default();
+        UnreportedResults { fence: unreported.fence.filter(|_| !was_moved), ..unreported }
+    }
+
+    /// The next value of `status.proof`. An unchanged proof gets a new timestamp only after half of `maxAge`.
+    pub(crate) fn proof(&self, boundary: &WriteBoundary, date: Timestamp) -> Option<api::Proof> {
+        let own = self.current(boundary, |Lifecycle { evidence, .. }| {
+            (evidence.last.is_some() || evidence.was_voided)
+                .then(|| proof_to_publish(boundary, evidence.proven.as_ref(), date))
+        });
+        own.unwrap_or_else(|| boundary.status.as_ref()?.proof.clone())
+    }
+
+    /// The next value of `status.keys`.
+    pub(crate) fn keys(&self, boundary: &WriteBoundary) -> Option<api::KeyFences> {
+        self.current(boundary, |state| Some(state.evidence.keys))
+            .unwrap_or_else(|| boundary.status.as_ref()?.keys)
+    }
+
+    /// The next value of `status.drill`.
+    pub(crate) fn drill(&self, boundary: &WriteBoundary) -> Option<Drill> {
+        let own = self.records.with(&key_of(boundary), |record| record.state.drills.last.clone());
+        drill_to_publish(boundary, own.flatten())
+    }
+
+    /// The next value of `status.observed`.
+    pub(crate) fn observed(&self, boundary: &WriteBoundary) -> Option<api::Observed> {
+        let recorded = boundary.status.as_ref().and_then(|status| status.observed.clone());
+        let read = |record: &mut Record| Some(record.state.evidence.last.as_ref()?.observed.clone());
+        let Some(counted) = self.records.with(&key_of(boundary), read).flatten() else { return recorded };
+        let counted = counted.filter(|_| boundary.spec.observes())?;
+        Some(observed_writes::next(recorded, counted, refresh_interval(&boundary.spec)))
+    }
+
+    /// The last reading of the guard's refused-write counter, unless the status has this one or a later one.
+    pub(crate) fn counter(&self, boundary: &WriteBoundary) -> Option<u64> {
+        let recorded = boundary.status.as_ref().and_then(|status| status.guard_counter);
+        let reading = self.current(boundary, |state| state.publication.counter)?;
+        reading.supersedes(recorded).then_some(reading.value)
+    }
+
+    /// The next `status.checkedAt` and `status.lastClaimAt`. Neither is a reason to write the status.
+    pub(crate) fn times(
+        &self,
+        boundary: &WriteBoundary,
+        recorded: &BoundaryStatusAdditions,
+    ) -> BoundaryStatusAdditions {
+        let time = |own: Option<Timestamp>, recorded: &Option<Time>| {
+            own.map(|at| Time(truncate_to_seconds(at))).or_else(|| recorded.clone())
+        };
+        BoundaryStatusAdditions {
+            checked_at: time(
+                self.current(boundary, |state| state.publication.checked_at),
+                &recorded.checked_at,
+            ),
+            last_claim_at: time(
+                self.last(boundary).and_then(|last| last.last_claim_at),
+                &recorded.last_claim_at,
+            ),
+        }
+    }
+
+    /// The guards of other boundaries that a boundary's last examination saw.
+    pub(crate) fn guards_seen_by(&self, boundary: &WriteBoundary) -> Arc<[Arc<OtherGuard>]> {
+        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.other_guards)))
+            .unwrap_or_default()
+    }
+
+    /// The guards of other boundaries that the last examinations saw.
+    pub(crate) fn other_guards(&self) -> Vec<Arc<OtherGuard>> {
+        let (mut guards, mut listed) = (Vec::new(), HashSet::new());
+        self.records.for_each(|record| {
+            let seen = record.state.evidence.last.iter().flat_map(|last| last.other_guards.iter());
+            guards.extend(seen.filter(|guard| listed.insert(Arc::as_ptr(guard))).cloned());
+        });
+        guards
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::BoxFuture;
+    use k8s_openapi::jiff::SignedDuration;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{
+        backends::memory::{Behaviour, Memory},
+        boundary::{
+            Activation, Backend, BackendError, ExamineRequest, MovedBy, Observation, QueuedReport,
+            proof::Examination,
+        },
+    };
+
+    fn job(backend: impl Backend + 'static, timeout: Duration, is_current: bool) -> ExaminationJob {
+        ExaminationJob {
+            backend: Arc::new(backend),
+            request: ExamineRequest { moved_by: MovedBy::Operator, ..ExamineRequest::default() },
+            is_keyed: Some(false),
+            expect_claims_every: None,
+            timeout,
+            is_current: Box::new(move || is_current),
+        }
+    }
+
+    /// An examination keeps running across a leadership change, and the next one waits for it because both
+    /// would use the same canary. Unreported refused writes are kept until the replica leads again.
+    #[tokio::test]
+    async fn leadership_change_keeps_examinations_serial_and_refusals_pending() {
+        let proofs = Proofs::default();
+        let db = Memory::default();
+        db.behave(Behaviour::Slow);
+        let boundary: WriteBoundary = serde_json::from_value(json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+            "metadata": {"name": "db", "namespace": "n", "uid": "u", "generation": 1}, "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}}))
+        .unwrap();
+        let timeout = Duration::from_mins(1);
+        let drive = || {
+            let work = job(db.clone(), timeout, true);
+            proofs.drive(&boundary, work, Timestamp::now(), || ())
+        };
+        let key = key_of(&boundary);
+        drive();
+        // Lets it leave the queue.
+        tokio::task::yield_now().await;
+        proofs.apply(&key, |state, _| state.publication.unreported.refused = 3).unwrap();
+        proofs.reset_caches();
+        drive();
+        db.behave(Behaviour::Honest);
+        proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+        assert_eq!((db.examinations(), proofs.unreported(&key).refused), (1, 3));
+        assert!(proofs.last(&boundary).is_none(), "the earlier examination is discarded");
+        drive();
+        proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+        drive();
+        assert!(proofs.last(&boundary).is_some() && db.examinations() == 2);
+    }
+
+    /// A backend whose queue of routine examinations never moves.
+    #[derive(Debug)]
+    struct Congested(Memory);
+
+    impl Backend for Congested {
+        fn observe(&self) -> BoxFuture<'_, Result<Observation, BackendError>> {
+            self.0.observe()
+        }
+
+        fn activate<'a>(&'a self, owner: &'a Owner) -> BoxFuture<'a, Result<Activation, BackendError>> {
+            self.0.activate(owner)
+        }
+
+        fn examine<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+        ) -> BoxFuture<'a, Result<Examination, BackendError>> {
+            self.0.examine(request)
+        }
+
+        fn queue_report<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+            urgency: Urgency,
+        ) -> BoxFuture<'a, QueuedReport<'a>> {
+            if urgency == Urgency::Routine {
+                Box::pin(std::future::pending())
+            } else {
+                self.0.queue_report(request, urgency)
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_overtakes_the_queue_and_an_outdated_examination_does_not_start() {
+        let (proofs, db, timeout) = (Proofs::default(), Memory::default(), Duration::from_secs(30));
+        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
+        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let key = key_of(&boundary);
+        let drive = async |is_current: bool| {
+            let work = job(Congested(db.clone()), timeout, is_current);
+            proofs.drive(&boundary, work, Timestamp::now(), || ());
+            proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout * 2).await;
+            (proofs.records.jobs.is_running(&key), db.examinations())
+        };
+        assert_eq!(drive(true).await, (true, 0), "the timeout does not count the time in the queue");
+        proofs.examine_now(&key);
+        assert_eq!(drive(true).await, (false, 0), "it leaves the queue");
+        assert_eq!(drive(false).await, (false, 0));
+        assert_eq!(drive(true).await, (false, 1));
+    }
+
+    #[test]
+    fn draining_fence_replaces_only_older_evidence_and_is_not_published() {
+        let spec = json!({"lockRef": {"name": "a"}, "type": "ServiceAccount"});
+        let boundary: WriteBoundary = serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap();
+        let key = key_of(&boundary);
+        let proofs = Proofs::default();
+        let state = Lifecycle::new(&boundary, None, Instant::now(), Timestamp::now());
+        proofs.records.drive(&boundary, |_| Record { state, queued: None }, |_, _| ());
+        let evidence = || proofs.evidence(&boundary, Timestamp::now()).fence.map(|(epoch, _)| epoch.get());
+        let previous = Some((1.try_into().unwrap(), "a".to_owned()));
+        proofs.fence_moved(&key, previous.clone());
+        proofs.fence_draining(&key, &Owner::nobody(2.try_into().unwrap()));
+        assert_eq!((evidence(), proofs.fence(&key)), (Some(2), Some(previous)));
+        proofs.fence_moved(&key, None);
+        assert_eq!(evidence(), None);
+    }
+
+    #[test]
+    fn late_response_of_an_earlier_activation_does_not_lower_the_fence() {
+        let (proofs, key) = (Proofs::default(), Key::new("n", "db"));
+        let activate = |epoch: u64, started| {
+            proofs.fence_activated(&key, &Owner::nobody(epoch.try_into().unwrap()), started);
+            proofs.fence(&key).flatten().map(|(epoch, _)| epoch.get())
+        };
+        let started = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
+        assert_eq!(activate(5, started), Some(5));
+        assert_eq!(activate(4, started), Some(5));
+        assert_eq!(activate(4, Instant::now()), Some(4), "the store and the cluster were restored");
+    }
+
+    /// An examination that predates another replica's status is no evidence against it.
+    #[tokio::test]
+    async fn status_from_another_replica_is_kept_until_the_next_examination() {
+        let status = |verdict: &str, reason: &str| -> WriteBoundaryStatus {
+            serde_json::from_value(json!({"observedGeneration": 1, "verdict": verdict, "reason": reason}))
+                .unwrap()
+        };
+        let now = Timestamp::now();
+        // Adds a proof that is `age` seconds old.
+        let dated = |status: &WriteBoundaryStatus, age: i64| -> WriteBoundaryStatus {
+            let proof = json!({"provenAt": (now - SignedDuration::from_secs(age)).to_string(), "server": "", "guard": ""});
+            WriteBoundaryStatus { proof: serde_json::from_value(proof).unwrap(), ..status.clone() }
+        };
+        let proven = status("Proven", "AllProbesPassed");
+        let proofs = Proofs::default();
+        let db = Memory::default();
+        let boundary = |recorded: &WriteBoundaryStatus| -> WriteBoundary {
+            serde_json::from_value(json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
+                "metadata": {"name": "db", "namespace": "n", "uid": "u", "generation": 1},
+                "spec": {"lockRef": {"name": "a"}, "type": "Postgres"}, "status": recorded}))
+            .unwrap()
+        };
+        let key = key_of(&boundary(&proven));
+        let timeout = Duration::from_mins(1);
+        let examine = async || {
+            proofs.apply(&key, |state, now| state.schedule.due = now);
+            for _ in 0..2 {
+                let work = job(db.clone(), timeout, true);
+                proofs.drive(&boundary(&proven), work, Timestamp::now(), || ());
+                proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
+            }
+        };
+        examine().await;
+        let may = |recorded: &WriteBoundaryStatus, next: &WriteBoundaryStatus| {
+            proofs.may_record(&boundary(recorded), next, now)
+        };
+        for found in [
+            "BypassFound",
+            "LimitNotAccepted",
+            "ProofExpired",
+            "Inconclusive",
+            "NotActivated",
+            "ProofPending",
+        ] {
+            let theirs = status("Unproven", found);
+            assert!(!may(&theirs, &proven), "{found}");
+            examine().await;
+            assert!(may(&theirs, &proven), "{found}");
+            proofs.mark_reported(&key, &proven);
+        }
+        // A replica may always replace its own status.
+        assert!(may(&proven, &status("Unproven", "NotActivated")));
+        // A fault is reported immediately, unless the boundary was proven after it was found.
+        let theirs = status("RiskAccepted", "RiskAccepted");
+        let fault = status("Violated", "ProbeFailed");
+        assert!(!may(&theirs, &status("Unproven", "NotActivated")));
+        proofs
+            .apply(&key, |state, _| state.evidence.last.as_mut().unwrap().started -= Duration::from_secs(10));
+        assert!(may(&theirs, &fault) && may(&dated(&theirs, 60), &fault));
+        assert!(!may(&dated(&theirs, 0), &fault));
+        examine().await;
+        assert!(may(&dated(&theirs, 0), &fault));
+        // A different proof timestamp is deferred. A higher fence is not.
+        proofs.mark_reported(&key, &fault);
+        let later = dated(&proven, 0);
+        assert!(!may(&later, &proven));
+        let moved = WriteBoundaryStatus {
+            fence: serde_json::from_value(json!({"epoch": 7, "holder": "x"})).unwrap(),
+            ..later.clone()
+        };
+        assert!(may(&later, &moved) && !may(&moved, &later));
+        // Only one of two replicas insists if the other read the fence during its activation.
+        let moving = WriteBoundaryStatus {
+            fence: serde_json::from_value(json!({"epoch": 7, "holder": ""})).unwrap(),
+            ..later.clone()
+        };
+        assert!(may(&moving, &moved) && !may(&moved, &moving));
+        // After the higher fence is recorded, a replica that reports the old one has examined a restored
+        // database.
+        proofs.mark_reported(&key, &moved);
+        assert!(!may(&later, &moved));
+        examine().await;
+        assert!(may(&later, &moved));
+        // Replicas do not alternate between two faults, but a fault does replace `Proven`.
+        let other = status("Unproven", "Inconclusive");
+        assert!(may(&other, &fault));
+        proofs.mark_reported(&key, &fault);
+        assert!(!may(&other, &fault) && may(&proven, &fault));
+        examine().await;
+        assert!(may(&other, &fault));
+    }
+}
