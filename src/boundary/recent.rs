@@ -27,6 +27,11 @@ impl<K, T> RecentReads<K, T> {
     pub(crate) fn new(max_age: Duration) -> Self {
         Self { reads: Mutex::default(), max_age }
     }
+
+    /// Reads for [`Self::get_fresh`] that wait for each other, so that each key has one at a time.
+    pub(crate) fn serial() -> Self {
+        Self::new(Duration::from_hours(1))
+    }
 }
 
 impl<K, T> Default for RecentReads<K, T> {
@@ -40,6 +45,13 @@ impl<K: Eq + Hash + Clone, T: Clone> RecentReads<K, T> {
     /// Runs `read` if there is none.
     pub(crate) async fn get(&self, key: K, since: Instant, read: impl Future<Output = T>) -> T {
         let Ok(result) = self.get_ok(key, since, async { Ok::<_, Infallible>(read.await) }).await;
+        result
+    }
+
+    /// Returns the result of a read that begins after this call. It is not kept for later callers.
+    pub(crate) async fn get_fresh(&self, key: K, read: impl Future<Output = T>) -> T {
+        let result = self.get(key, Instant::now(), read).await;
+        self.reads.lock().retain(|_, read| Arc::strong_count(read) > 1);
         result
     }
 
@@ -158,5 +170,49 @@ mod tests {
         };
         join_all((0..200).map(|_| reads.get((), requested, slow_read()))).await;
         assert_eq!(count.get(), 3);
+    }
+
+    /// A hundred calls during a running read cause only one more read.
+    #[tokio::test]
+    async fn callers_share_a_read_that_starts_after_their_call() {
+        let reads = RecentReads::serial();
+        let begun = Cell::new(0);
+        let get = async || {
+            let reads_before = begun.get();
+            let read = async {
+                let number = begun.replace(begun.get() + 1) + 1;
+                tokio::task::yield_now().await;
+                number
+            };
+            let result = reads.get_fresh("n", read).await;
+            assert!(result > reads_before, "the result of read {result} was returned to a later caller");
+        };
+        for round in 1..=3 {
+            // The first read is running when the other calls arrive.
+            let mut first = Box::pin(get());
+            assert!(futures::poll!(&mut first).is_pending());
+            let mut others = Box::pin(join_all((0..100).map(|_| get())));
+            assert!(futures::poll!(&mut others).is_pending());
+            futures::join!(first, others);
+            assert_eq!(begun.get(), round * 2);
+            assert!(reads.reads.lock().is_empty(), "a result was kept");
+        }
+    }
+
+    /// Dropping one caller's future must not leave the others without a result.
+    #[tokio::test]
+    async fn cancelled_caller_does_not_affect_the_others() {
+        let reads = RecentReads::serial();
+        let read = || async {
+            tokio::task::yield_now().await;
+            7
+        };
+        let mut cancelled = Box::pin(reads.get_fresh("n", read()));
+        assert!(futures::poll!(&mut cancelled).is_pending());
+        let mut other = Box::pin(reads.get_fresh("n", read()));
+        assert!(futures::poll!(&mut other).is_pending());
+        drop(cancelled);
+        assert_eq!(other.await, 7);
+        assert_eq!(reads.get_fresh("n", read()).await, 7);
     }
 }

@@ -32,7 +32,6 @@ use super::{
         ledgers::Ledgers,
         proofs::Proofs,
         renewals::Renewals,
-        shared_reads::SharedReads,
         unclassified::Unclassified,
         watch_health::{self, WatchHealth, Watches},
     },
@@ -40,7 +39,7 @@ use super::{
 };
 use crate::{
     api::{BoundaryType, FencedLock, WriteBoundary},
-    boundary::{Activation, Backends, Observation, Owner},
+    boundary::{Activation, Backends, Observation, Owner, recent::RecentReads},
     epoch::{Epoch, recorded::GrantState, term::LeaseView},
 };
 
@@ -81,7 +80,7 @@ pub(super) struct Shard {
     pub(super) unclassified: Unclassified,
     pub(super) pods: Followed<CachedPod>,
     /// Shared list requests for boundaries, by namespace.
-    pub(super) boundary_lists: Arc<SharedReads<String, BoundaryList>>,
+    pub(super) boundary_lists: RecentReads<String, BoundaryList>,
     /// Activation jobs, by boundary.
     pub(super) activations: BackgroundJobs<Key, ActivationId, Activation>,
     /// Fence reads, by boundary. Each is used to mint at most one epoch.
@@ -146,7 +145,7 @@ impl Shard {
             renewals: Renewals::default(),
             unclassified: Unclassified::default(),
             pods: Followed::default(),
-            boundary_lists: Arc::default(),
+            boundary_lists: RecentReads::serial(),
             activations: BackgroundJobs::default(),
             fence_reads: BackgroundJobs::default(),
             proofs: Arc::default(),

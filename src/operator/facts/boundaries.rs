@@ -76,11 +76,11 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
         ApiRequest { verb: "list", resource: "writeboundaries.fencedlock.dev", namespace, name: "" };
     let api = Api::<Parsed<WriteBoundary>>::namespaced(shard.client.clone(), namespace);
     observed.boundaries_fresh = true;
-    let list = || async move {
+    let list = async move {
         let list = api.list(&ListParams::default()).await.map_err(Arc::new)?;
         Ok(Arc::new(list.items.into_iter().map(|boundary| (boundary.name_any(), boundary)).collect()))
     };
-    match shard.boundary_lists.get(&namespace.to_owned(), list).await {
+    match shard.boundary_lists.get_fresh(namespace.to_owned(), Box::pin(list)).await {
         Ok(found) => {
             let refers = |boundary: &Parsed<WriteBoundary>| boundary.lock() == Some(name);
             let referring =

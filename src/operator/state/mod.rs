@@ -16,6 +16,5 @@ mod reachability;
 pub(crate) mod renewals;
 mod schedule;
 pub(crate) mod schema_errors;
-pub(crate) mod shared_reads;
 pub(crate) mod unclassified;
 pub(crate) mod watch_health;

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::{
+    boundary::recent::RecentReads,
     epoch::{
         mint::{Reservation, ReservationError},
         reserve::{self, ReservationMaps, ReservationWrite, SizeLimits},
@@ -21,7 +22,6 @@ use crate::{
     operator::{
         error::{ApiRequest, Error},
         objects::key::Key,
-        state::shared_reads::SharedReads,
     },
 };
 
@@ -37,7 +37,7 @@ pub(crate) struct Reservations {
     /// One write queue per namespace, because its locks share ConfigMaps and their writes would conflict.
     queues: Mutex<HashMap<String, Arc<WriteQueue>>>,
     /// Shared reads of the first ConfigMap, by namespace.
-    reads: Arc<SharedReads<String, FirstRead>>,
+    reads: RecentReads<String, FirstRead>,
     backoffs: Backoffs,
 }
 
@@ -149,7 +149,7 @@ pub(crate) struct WrittenConfigMap {
 
 impl Reservations {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, queues: Mutex::default(), reads: Arc::default(), backoffs: Backoffs::default() }
+        Self { client, queues: Mutex::default(), reads: RecentReads::serial(), backoffs: Backoffs::default() }
     }
 
     async fn read_maps(&self, key: &Key) -> Result<ReservationMaps, Error> {
@@ -163,9 +163,10 @@ impl Reservations {
     async fn read_maps_shared(&self, key: &Key) -> Result<ReservationMaps, Error> {
         let (namespace, lock) = key.parts();
         let api = api(&self.client, namespace);
-        let read = || async move { api.get_opt(NAME).await.map(|map| map.map(Arc::new)).map_err(Arc::new) };
+        let read = async move { api.get_opt(NAME).await.map(|map| map.map(Arc::new)).map_err(Arc::new) };
         // A hanging shared read blocks the next one, so fall back to a separate read after a timeout.
-        let Ok(first) = tokio::time::timeout(BACKOFF, self.reads.get(&namespace.to_owned(), read)).await
+        let Ok(first) =
+            tokio::time::timeout(BACKOFF, self.reads.get_fresh(namespace.to_owned(), Box::pin(read))).await
         else {
             return self.read_maps(key).await;
         };
