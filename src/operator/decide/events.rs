@@ -1,14 +1,18 @@
 //! Derives Kubernetes Events from status changes of locks and boundaries. Pure: `write::events` publishes
 //! them.
 
+use std::fmt::Debug;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+
 use super::orphans::Orphan;
 use crate::{
     api::{
-        BoundaryType, BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, Verdict, WriteBoundaryStatus,
+        BoundaryType, BoundaryVerdict, FencedLockStatus, MAX_BOUNDARIES, WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, is_false, lock as on_lock, reason},
     },
     epoch::{
-        recorded::{Grant, GrantState, RevocationStatus},
+        recorded::{Grant, GrantState},
         term::TermRule,
     },
     util::text::shorten,
@@ -36,93 +40,87 @@ pub(crate) fn boundary(
     after: &WriteBoundaryStatus,
     results: &ExaminationEvents<'_>,
 ) -> Vec<EventDraft> {
-    let ExaminationEvents { rolled_back, void, refused, last_refused, orphans } = *results;
-    let mut events = Vec::new();
-    let mut emit =
-        |reason, warning, note: String| events.push(EventDraft { reason, warning, note, began: None });
-    let message =
-        find(&after.conditions, on_boundary::PROVEN).map(|c| c.message.as_str()).unwrap_or_default();
-    let verdict = |status: &WriteBoundaryStatus| {
-        status.verdict.map_or_else(|| "none".to_owned(), |verdict| format!("{verdict:?}"))
+    let ExaminationEvents { rolled_back, void, orphans, .. } = *results;
+    let ends_soon = |status| {
+        find(status, on_boundary::ACCEPTANCE_LASTS)
+            .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
     };
-    let was = before.map_or_else(|| "none".to_owned(), verdict);
-    let current = verdict(after);
-    let reason_was = before.and_then(|status| status.reason.as_deref());
-    if was != current || reason_was != after.reason.as_deref() {
-        let reason = after.reason.as_deref().unwrap_or_default();
-        let dedicated_reasons = [
-            reason::BYPASS_FOUND,
-            reason::GUARD_ALTERED,
-            reason::PROBE_FAILED,
-            reason::PROOF_EXPIRED,
-            reason::PROOF_VOID,
-        ];
-        let event = dedicated_reasons.into_iter().find(|known| *known == reason).unwrap_or("VerdictChanged");
-        let is_good = matches!(after.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted));
-        let is_pending = matches!(
-            reason,
-            reason::DRAINING | reason::PROOF_PENDING | reason::OBSERVING | reason::NOT_ACTIVATED
-        );
-        emit(event, !is_good && !is_pending, format!("{was} → {current}: {message}"));
-    }
-    let ends_soon = |status: &WriteBoundaryStatus| {
-        let condition = find(&status.conditions, on_boundary::ACCEPTANCE_LASTS)?;
-        (condition.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON).then(|| condition.message.clone())
-    };
-    if let (None, Some(message)) = (before.and_then(ends_soon), ends_soon(after)) {
-        emit("RiskAcceptanceExpiresSoon", true, message);
-    }
-    let unreconciled = |status: &WriteBoundaryStatus| {
-        let condition = find(&status.conditions, on_boundary::RECONCILED)
-            .filter(|condition| condition.status == "False")?;
-        let known = [reason::OUTCOMES_UNKNOWN, reason::SENT_MORE_THAN_ONCE, reason::LEDGER_NOT_FENCED];
-        known
-            .into_iter()
-            .find(|reason| *reason == condition.reason)
-            .map(|reason| (reason, condition.message.clone()))
-    };
-    match (before.and_then(unreconciled), unreconciled(after)) {
-        (was, Some((reason, message))) if was.as_ref().is_none_or(|(before, _)| *before != reason) => {
-            emit(reason, true, message);
-        }
-        (Some(_), None) => {
-            if let Some(condition) = find(&after.conditions, on_boundary::RECONCILED)
-                .filter(|condition| condition.status == "True")
-            {
-                emit(reason::RECONCILED, false, condition.message.clone());
-            }
-        }
-        _ => {}
-    }
+    let (old, new) = (before.map_or(&[][..], |before| &before.conditions), &after.conditions[..]);
+    let expiry = ends_soon(new).filter(|_| ends_soon(old).is_none());
+    let mut events = Vec::from_iter(boundary_verdict(before, after));
+    events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
+    events.extend(ledger(old, new));
     // Each orphan is reported once: when its name first appears in the condition.
-    let names = |status: &WriteBoundaryStatus, orphan: &Orphan| {
-        find(&status.conditions, on_boundary::GUARD_INSTALLED)
-            .is_some_and(|condition| condition.message.contains(&orphan.name))
+    let names = |conditions, orphan: &Orphan| {
+        find(conditions, on_boundary::GUARD_INSTALLED).is_some_and(|c| c.message.contains(&orphan.name))
     };
-    for orphan in orphans
-        .iter()
-        .filter(|orphan| names(after, orphan) && !before.is_some_and(|before| names(before, orphan)))
-    {
-        emit("OrphanedGuard", true, orphan.message.clone());
-    }
-    if let Some(note) = void.filter(|_| after.reason.as_deref() != Some(reason::PROOF_VOID)) {
-        emit("ProofVoid", true, note.to_owned());
-    }
-    if let Some(note) = rolled_back {
-        emit("FenceRolledBack", true, note.to_owned());
-    }
-    if refused > 0 {
-        let (writes, were) = if refused == 1 { ("write", "was") } else { ("writes", "were") };
-        let outcome =
-            if after.observed.is_some() { "counted that mode Enforce would refuse" } else { "refused" };
-        let detail = match last_refused {
-            Some(last) if refused == 1 => format!(": {last}"),
-            Some(last) => format!("; the last one: {last}"),
-            None => ": by a former owner, or by a client without a claim".to_owned(),
-        };
-        emit("WritesRefused", true, format!("{refused} {writes} {were} {outcome}{detail}"));
-    }
+    let orphans = orphans.iter().filter(|orphan| names(new, orphan) && !names(old, orphan));
+    events.extend(orphans.map(|orphan| warning("OrphanedGuard", &orphan.message)));
+    let void = void.filter(|_| after.reason.as_deref() != Some(reason::PROOF_VOID));
+    events.extend(void.map(|note| warning("ProofVoid", note)));
+    events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));
+    events.extend((results.refused > 0).then(|| refused_writes(results, after.observed.is_some())));
     events
+}
+
+fn warning(reason: &'static str, note: impl Into<String>) -> EventDraft {
+    EventDraft { reason, warning: true, note: note.into(), began: None }
+}
+
+fn verdict_name(verdict: Option<impl Debug>) -> String {
+    verdict.map_or_else(|| "none".to_owned(), |verdict| format!("{verdict:?}"))
+}
+
+/// The Event for a boundary's new verdict or reason.
+fn boundary_verdict(before: Option<&WriteBoundaryStatus>, after: &WriteBoundaryStatus) -> Option<EventDraft> {
+    let was = before.and_then(|before| before.verdict);
+    if was == after.verdict && before.and_then(|before| before.reason.as_ref()) == after.reason.as_ref() {
+        return None;
+    }
+    let reason = after.reason.as_deref().unwrap_or_default();
+    let dedicated_reasons = [
+        reason::BYPASS_FOUND,
+        reason::GUARD_ALTERED,
+        reason::PROBE_FAILED,
+        reason::PROOF_EXPIRED,
+        reason::PROOF_VOID,
+    ];
+    let event = dedicated_reasons.into_iter().find(|known| *known == reason).unwrap_or("VerdictChanged");
+    let is_good = matches!(after.verdict, Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted));
+    let is_pending = matches!(
+        reason,
+        reason::DRAINING | reason::PROOF_PENDING | reason::OBSERVING | reason::NOT_ACTIVATED
+    );
+    let message = find(&after.conditions, on_boundary::PROVEN).map_or("", |c| &c.message);
+    let note = format!("{} → {}: {message}", verdict_name(was), verdict_name(after.verdict));
+    Some(EventDraft { warning: !is_good && !is_pending, ..warning(event, note) })
+}
+
+/// The Event for a new problem in a boundary's ledger, or for the end of one.
+fn ledger(before: &[Condition], after: &[Condition]) -> Option<EventDraft> {
+    let problem = |conditions| {
+        let condition = find(conditions, on_boundary::RECONCILED).filter(|c| c.status == "False")?;
+        let known = [reason::OUTCOMES_UNKNOWN, reason::SENT_MORE_THAN_ONCE, reason::LEDGER_NOT_FENCED];
+        known.into_iter().find(|reason| *reason == condition.reason)
+    };
+    let condition = find(after, on_boundary::RECONCILED).filter(|_| problem(before) != problem(after))?;
+    let resolved = || EventDraft { warning: false, ..warning(reason::RECONCILED, &condition.message) };
+    let new_problem = problem(after).map(|reason| warning(reason, &condition.message));
+    new_problem.or_else(|| (condition.status == "True").then(resolved))
+}
+
+fn refused_writes(
+    &ExaminationEvents { refused, last_refused, .. }: &ExaminationEvents<'_>,
+    observes: bool,
+) -> EventDraft {
+    let (writes, were) = if refused == 1 { ("write", "was") } else { ("writes", "were") };
+    let outcome = if observes { "counted that mode Enforce would refuse" } else { "refused" };
+    let detail = match last_refused {
+        Some(last) if refused == 1 => format!(": {last}"),
+        Some(last) => format!("; the last one: {last}"),
+        None => ": by a former owner, or by a client without a claim".to_owned(),
+    };
+    warning("WritesRefused", format!("{refused} {writes} {were} {outcome}{detail}"))
 }
 
 /// The Event reason for a change of owner.
@@ -163,12 +161,7 @@ pub(crate) fn reservation_usage_warning(map: &str, used: f64) -> Option<EventDra
          namespace",
         used * 100.0
     );
-    (used >= RESERVATION_WARNING_RATIO).then_some(EventDraft {
-        reason: "ReservationsFillUp",
-        warning: true,
-        note,
-        began: None,
-    })
+    (used >= RESERVATION_WARNING_RATIO).then(|| warning("ReservationsFillUp", note))
 }
 
 /// The Events for the changes between two statuses of a lock, in publication order.
@@ -200,24 +193,16 @@ fn verdict_events(
     let is_efficiency_only = find(&after.conditions, on_lock::BOUNDARY_REGISTERED)
         .is_some_and(|c| c.reason == reason::NOT_REQUIRED);
     if was_critical && is_efficiency_only {
-        emit(
-            "ClassDowngraded",
-            true,
-            "the class was changed from CorrectnessCritical to EfficiencyOnly, so no write boundary has to \
-                                      refuse a former owner now"
-                .into(),
-        );
+        let note = "the class was changed from CorrectnessCritical to EfficiencyOnly, so no write boundary has \
+                    to refuse a former owner now";
+        emit("ClassDowngraded", true, note.into());
     }
     if before.verdict != after.verdict {
         let compliant = find(&after.conditions, on_lock::COMPLIANT);
         let bad = compliant.is_some_and(|c| c.status == "False");
-        let verdict = |v: Option<Verdict>| v.map_or_else(|| "none".to_owned(), |v| format!("{v:?}"));
         let message = compliant.map(|c| c.message.as_str()).unwrap_or_default();
-        emit(
-            "VerdictChanged",
-            bad,
-            format!("{} → {}: {message}", verdict(before.verdict), verdict(after.verdict)),
-        );
+        let note = format!("{} → {}: {message}", verdict_name(before.verdict), verdict_name(after.verdict));
+        emit("VerdictChanged", bad, note);
     }
 }
 
@@ -285,7 +270,6 @@ fn ownership_events(
     emit: &mut impl FnMut(&'static str, bool, String),
 ) {
     let grant_holder = |grant: &Grant| shorten(grant.holder.as_str(), 80);
-    let revoked_holder = |revoked: &RevocationStatus| shorten(revoked.holder.as_str(), 80);
     let epoch = |grant: &Option<Grant>| grant.as_ref().map(|g| g.epoch);
     match (&before.grant, &after.grant) {
         (old, Some(new)) if epoch(&before.grant) != Some(new.epoch) => {
@@ -303,11 +287,8 @@ fn ownership_events(
             emit(OWNERSHIP_CHANGED, false, note);
         }
         (Some(old), None) => {
-            emit(
-                OWNERSHIP_CHANGED,
-                false,
-                format!("{:?} (epoch {}) → no owner", grant_holder(old), old.epoch),
-            );
+            let note = format!("{:?} (epoch {}) → no owner", grant_holder(old), old.epoch);
+            emit(OWNERSHIP_CHANGED, false, note);
         }
         _ => {}
     }
@@ -316,33 +297,20 @@ fn ownership_events(
     {
         emit("EpochActivated", false, format!("epoch {} is active for {:?}", new.epoch, grant_holder(new)));
     }
-    match (&before.revoked, &after.revoked) {
-        (old, Some(new)) if old.as_ref().is_none_or(|old| old.epoch != new.epoch) => {
+    if let Some(new) = &after.revoked {
+        let (holder, epoch) = (shorten(new.holder.as_str(), 80), new.epoch);
+        let old = before.revoked.as_ref().filter(|old| old.epoch == epoch);
+        if old.is_none() {
+            let cause = shorten(&new.reason, 240);
             let note = format!(
-                "the term of {:?} is revoked by epoch {}, which admits no writer: {}",
-                revoked_holder(new),
-                new.epoch,
-                shorten(&new.reason, 240)
+                "the term of {holder:?} is revoked by epoch {epoch}, which admits no writer: {cause}"
             );
             emit("OwnerRevoked", true, note);
         }
-        _ => {}
-    }
-    if let Some(new) = after.revoked.as_ref().filter(|new| new.state == GrantState::Active)
-        && before
-            .revoked
-            .as_ref()
-            .is_none_or(|old| old.epoch != new.epoch || old.state == GrantState::Pending)
-    {
-        emit(
-            "RevocationActive",
-            false,
-            format!(
-                "{:?} is fenced: every enforcing write boundary is at epoch {}",
-                revoked_holder(new),
-                new.epoch
-            ),
-        );
+        if new.state == GrantState::Active && old.is_none_or(|old| old.state == GrantState::Pending) {
+            let note = format!("{holder:?} is fenced: every enforcing write boundary is at epoch {epoch}");
+            emit("RevocationActive", false, note);
+        }
     }
     let held_back = |status: &FencedLockStatus| {
         let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;

@@ -53,16 +53,10 @@ pub fn external_ownership(
     now: Timestamp,
 ) -> ExternalOwnership {
     let closed = Epoch::new(facts.floor).ok().map(|floor| (floor, String::new()));
-    let newest = facts
-        .fences
-        .iter()
-        .filter_map(|(_, fence)| fence.as_ref())
-        .chain(closed.as_ref())
-        .max_by_key(|(epoch, _)| *epoch);
+    let fences = facts.fences.iter().filter_map(|(_, fence)| fence.as_ref());
+    let newest = fences.chain(closed.as_ref()).max_by_key(|(epoch, _)| *epoch);
     let epoch = newest.map(|(epoch, _)| *epoch);
     let behind = facts.fences.iter().find(|(_, fence)| fence.as_ref() != newest);
-    let condition =
-        |status: Truth, reason, message: String| Finding::new(on_lock::EPOCH_ACTIVE, status, reason, message);
     // If successive owners leave a boundary behind, keep the time at which the first one did.
     let since = |active: Option<&str>| {
         let continued = before.owner.as_ref().filter(|owner| match active {
@@ -75,53 +69,15 @@ pub fn external_ownership(
         });
         continued.map_or_else(|| text::truncate_to_seconds(now), |owner| owner.since.0)
     };
-
-    let without_owner = |active| Ownership { active, status: None, stuck: None, until: None };
-    let owned = match (newest, behind) {
-        (None, _) => without_owner(condition(
-            Truth::False,
-            reason::NOT_TAKEN,
-            format!(
-                "no owner has taken the fence yet: a worker that acquires the lock from {} must call \
-                 fencedlock.take('{}', floor, token, holder) at every write boundary before it works \
-                 (docs/lock-services.md)",
-                facts.system, facts.lock
-            ),
-        )),
-        (Some((epoch, holder)), Some((name, fence))) => {
-            let description = lagging_fence_message(*epoch, holder, name, fence.as_ref());
-            let since = since(None);
-            let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
-            let is_stuck = due <= now;
-            let grant = if is_stuck { OwnerGrant::Blocked } else { OwnerGrant::Pending };
-            Ownership {
-                stuck: is_stuck.then(|| (reason::TAKEN_IN_PART, format!("since {since}: {description}"))),
-                active: condition(Truth::Unknown, reason::TAKEN_IN_PART, description),
-                status: Some(owner_status(grant, since, holder, Some(name))),
-                until: (!is_stuck).then_some(due),
-            }
+    let mut owned = match (newest, behind) {
+        (Some(newest), Some(behind)) => taken_in_part(newest, behind, since(None), now),
+        (Some((epoch, holder)), None) if !holder.is_empty() => {
+            let message = format!("epoch {epoch} was taken by {:?}", shorten(holder, 80));
+            let status = owner_status(OwnerGrant::Active, since(Some(holder)), holder, None);
+            ownership(Truth::True, reason::TAKEN_BY_OWNER, message, Some(status))
         }
-        (Some((epoch, holder)), None) if holder.is_empty() => {
-            let cause =
-                facts.closed_because.map(|cause| format!(" ({})", shorten(cause, 240))).unwrap_or_default();
-            without_owner(condition(
-                Truth::False,
-                reason::NOT_TAKEN,
-                format!("epoch {epoch} admits no writer{cause}: the next owner takes the fence above it"),
-            ))
-        }
-        (Some((epoch, holder)), None) => Ownership {
-            active: condition(
-                Truth::True,
-                reason::TAKEN_BY_OWNER,
-                format!("epoch {epoch} was taken by {:?}", shorten(holder, 80)),
-            ),
-            status: Some(owner_status(OwnerGrant::Active, since(Some(holder)), holder, None)),
-            stuck: None,
-            until: None,
-        },
+        _ => ownership(Truth::False, reason::NOT_TAKEN, not_taken_message(facts, epoch), None),
     };
-    let went_back = rollback(epoch, before.epoch);
     let refused = facts.refusing.map(|name| {
         format!(
             "write boundary {name:?} refuses every new owner. If {} was restored or reset, its fencing \
@@ -129,42 +85,62 @@ pub fn external_ownership(
             facts.system
         )
     });
-    let owned = match refused.as_ref().filter(|_| owned.stuck.is_none()) {
+    if let Some(message) = refused.as_ref().filter(|_| owned.stuck.is_none()) {
+        owned.active = Finding::new(on_lock::EPOCH_ACTIVE, Truth::False, reason::TAKES_REFUSED, message);
         // The fence names a former owner. The holder that is being refused is unknown.
-        Some(message) => Ownership {
-            active: condition(Truth::False, reason::TAKES_REFUSED, message.clone()),
-            status: Some(owner_status(
-                OwnerGrant::Blocked,
-                since(None),
-                "",
-                facts.refusing.map(str::to_owned).as_ref(),
-            )),
-            stuck: Some((reason::TAKES_REFUSED, message.clone())),
-            until: owned.until,
-        },
-        None => owned,
-    };
-    ExternalOwnership {
-        owned,
-        epoch: epoch.max(before.epoch),
-        behind: behind.map(|(name, _)| name.clone()),
-        went_back,
-        refused,
+        owned.status = Some(owner_status(OwnerGrant::Blocked, since(None), "", facts.refusing));
+        owned.stuck = Some((reason::TAKES_REFUSED, message.clone()));
+    }
+    let (behind, went_back) = (behind.map(|(name, _)| name.clone()), rollback(epoch, before.epoch));
+    ExternalOwnership { owned, epoch: epoch.max(before.epoch), behind, went_back, refused }
+}
+
+fn ownership(
+    is_active: Truth,
+    reason: &'static str,
+    message: String,
+    status: Option<OwnerStatus>,
+) -> Ownership {
+    let active = Finding::new(on_lock::EPOCH_ACTIVE, is_active, reason, message);
+    Ownership { active, status, stuck: None, until: None }
+}
+
+/// The ownership while the boundary `name` has not reached the newest epoch and holder.
+fn taken_in_part(
+    (epoch, holder): &(Epoch, String),
+    (name, fence): &(String, Option<(Epoch, String)>),
+    since: Timestamp,
+    now: Timestamp,
+) -> Ownership {
+    let description = lagging_fence_message(*epoch, holder, name, fence.as_ref());
+    let due = since.checked_add(BLOCKED_AFTER).unwrap_or(Timestamp::MAX);
+    let is_stuck = due <= now;
+    let grant = if is_stuck { OwnerGrant::Blocked } else { OwnerGrant::Pending };
+    let status = owner_status(grant, since, holder, Some(name));
+    Ownership {
+        stuck: is_stuck.then(|| (reason::TAKEN_IN_PART, format!("since {since}: {description}"))),
+        until: (!is_stuck).then_some(due),
+        ..ownership(Truth::Unknown, reason::TAKEN_IN_PART, description, Some(status))
     }
 }
 
-fn owner_status(
-    grant: OwnerGrant,
-    since: Timestamp,
-    holder: &str,
-    waits_for: Option<&String>,
-) -> OwnerStatus {
-    OwnerStatus {
-        holder: (!holder.is_empty()).then(|| holder_column(holder)),
-        grant,
-        since: Time(since),
-        waits_for: waits_for.cloned(),
-    }
+fn owner_status(grant: OwnerGrant, since: Timestamp, holder: &str, waits_for: Option<&str>) -> OwnerStatus {
+    let holder = (!holder.is_empty()).then(|| holder_column(holder));
+    OwnerStatus { holder, grant, since: Time(since), waits_for: waits_for.map(str::to_owned) }
+}
+
+/// Describes a lock whose fences admit no writer at the epoch `closed_at`, or do not exist yet.
+fn not_taken_message(facts: &ExternalOwnerFacts<'_>, closed_at: Option<Epoch>) -> String {
+    let Some(epoch) = closed_at else {
+        return format!(
+            "no owner has taken the fence yet: a worker that acquires the lock from {} must call \
+             fencedlock.take('{}', floor, token, holder) at every write boundary before it works \
+             (docs/lock-services.md)",
+            facts.system, facts.lock
+        );
+    };
+    let cause = facts.closed_because.map(|cause| format!(" ({})", shorten(cause, 240))).unwrap_or_default();
+    format!("epoch {epoch} admits no writer{cause}: the next owner takes the fence above it")
 }
 
 /// Describes the boundary `name`, whose fence is not at the newest epoch and holder.
