@@ -4,7 +4,7 @@
 
 use super::{
     expressions::Comparison,
-    parse::{StatementError, analyse, parse_sql, takes_advisory_lock},
+    parse::{SELECT_THEN_UPDATE, StatementError, analyse, parse_sql, takes_advisory_lock},
 };
 use crate::api::{ConditionalUpdate, PostgresTable, WritesPerEpoch};
 
@@ -45,12 +45,8 @@ pub(crate) fn mistake(
     }
     let statement = match analyse(statements, declared, tables, writes) {
         Ok(statement) => statement,
-        Err(reason @ StatementError::SelectThenUpdate) => {
-            let reason = reason.to_string();
-            return report(
-                Mistake::SeparateSelect,
-                reason.split_once(": ").map_or(reason.as_str(), |(_, reason)| reason).to_owned(),
-            );
+        Err(StatementError::SelectThenUpdate) => {
+            return report(Mistake::SeparateSelect, SELECT_THEN_UPDATE.into());
         }
         Err(reason) => return report(Mistake::NotProvable, reason.to_string()),
     };

@@ -57,14 +57,14 @@ pub(crate) enum StatementError {
     Other(String),
 }
 
+/// The explanation of [`StatementError::SelectThenUpdate`].
+pub(super) const SELECT_THEN_UPDATE: &str = "a SELECT checks the fence and another statement writes, so the lock can \
+    change owner between the two: declare a single write statement that includes the epoch comparison";
+
 impl fmt::Display for StatementError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::SelectThenUpdate => f.write_str(
-                "SelectThenUpdate: a SELECT checks the fence and another statement writes, so the lock can \
-                 change owner between the two: declare a single write statement that includes the epoch \
-                 comparison",
-            ),
+            Self::SelectThenUpdate => write!(f, "SelectThenUpdate: {SELECT_THEN_UPDATE}"),
             Self::Other(reason) => f.write_str(reason),
         }
     }
