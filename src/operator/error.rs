@@ -19,7 +19,7 @@ pub enum Error {
     /// The API server refused the request.
     #[error("the API server refused {what}: {why}")]
     Refused {
-        /// The object.
+        /// The request, as `verb resource namespace/name`.
         what: String,
         /// The API server's message.
         why: String,
@@ -27,7 +27,7 @@ pub enum Error {
     /// A failure that may be transient.
     #[error("{what}: {why}")]
     Unavailable {
-        /// The step.
+        /// The request or operation that failed.
         what: String,
         /// The error message.
         why: String,
@@ -35,12 +35,12 @@ pub enum Error {
     /// A panic, which is a bug in the operator.
     #[error("{0} panicked, which is a bug in fencedlock")]
     Defect(String),
-    /// The step took too long.
+    /// An operation exceeded its timeout.
     #[error("{what} took longer than {limit:?}")]
     TimedOut {
-        /// The step.
+        /// The operation, such as `reconciling namespace/name`.
         what: String,
-        /// The limit.
+        /// The timeout.
         limit: Duration,
     },
 }
@@ -90,9 +90,9 @@ pub(super) struct ApiRequest<'a> {
     pub(super) verb: &'static str,
     /// The resource and its group, as RBAC spells them.
     pub(super) resource: &'a str,
-    /// The namespace; empty for all.
+    /// The namespace, or an empty string for a request across all namespaces.
     pub(super) namespace: &'a str,
-    /// The object; empty for none.
+    /// The object's name, or an empty string for a request about a collection.
     pub(super) name: &'a str,
 }
 

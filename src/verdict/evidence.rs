@@ -30,28 +30,28 @@ pub struct BoundaryFindings {
     pub examined: bool,
     /// The cause, if the examination ended early.
     pub unfinished: Option<String>,
-    /// Whether the guard was found to be installed.
+    /// Whether the guard is installed: a complete examination found it unaltered, or the status says so.
     pub stands: bool,
-    /// Another lock's guard is installed on the same target.
+    /// The message, if another lock's guard is installed on the same target.
     pub shared: Option<String>,
-    /// A write that must be refused was accepted.
+    /// The message, if a probe's write was accepted although it must be refused.
     pub stale_accepted: Option<String>,
-    /// The installed guard is missing, disabled or altered.
+    /// The message, if a guard that was installed is now missing, disabled or altered.
     pub guard_altered: Option<String>,
     /// A bypass of the guard that is available to a writer or a former owner.
     pub writer_bypass: Option<String>,
-    /// A write that must be accepted was refused.
+    /// The message, if a probe's write was refused although it must be accepted.
     pub owner_refused: Option<String>,
     /// The examination or an applicable probe was inconclusive. In mode Enforce, this affects the verdict
     /// only without a fresh complete proof.
     pub inconclusive: Option<String>,
     /// The last complete proof.
     pub proof: Option<ProofSummary>,
-    /// The fence may be lost.
+    /// The message, if a crash or restart of the store may lose the fence.
     pub not_durable: Option<String>,
     /// A bypass of the guard that is not available to writers or former owners.
     pub bypass: Option<String>,
-    /// Limits that block unless they are accepted.
+    /// The risks that a proof cannot cover. Most prevent a good verdict until `spec.riskAcceptance` lists them.
     pub limits: Vec<LimitName>,
     /// The fence's epoch and holder. An empty holder admits no writer.
     pub fence: Option<(Epoch, String)>,
@@ -129,8 +129,8 @@ pub enum LockState {
 }
 
 impl LockState {
-    /// Derives the state from the recorded grant or revocation and the highest epoch. Fences need not match a
-    /// pending one yet.
+    /// Derives the state from the recorded grant or revocation and the highest epoch. While that record is
+    /// pending, the lock is neither active nor vacant, so any fence agrees with it.
     pub fn of(recorded: Option<OwnerRecord<'_>>, epoch: Option<Epoch>) -> Self {
         let active = recorded.filter(|recorded| recorded.is_active());
         Self::Found {

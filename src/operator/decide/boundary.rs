@@ -131,14 +131,14 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         last_refused: observed.last.as_ref().and_then(|last| last.examination.last_refused.as_deref()),
         orphans: &observed.orphans,
     };
-    let changes = accepted(boundary, *now).and_then(|(_, _, until)| until);
+    let acceptance_changes_at = accepted(boundary, *now).and_then(|(_, _, until)| until);
     let guard_proven_until = verdict::boundary::guard_proven_until(&facts);
     BoundaryDecision {
         newly_refused,
         is_guard_proven: guard_proven_until.is_some(),
         announcements: events::boundary(boundary.status.as_ref(), &status, &event_input),
         needs_reactivation: unreported.fence.as_ref().is_some_and(needs_reactivation),
-        until: [evaluation.until, guard_proven_until, changes].into_iter().flatten().min(),
+        until: [evaluation.until, guard_proven_until, acceptance_changes_at].into_iter().flatten().min(),
         status,
     }
 }
@@ -290,7 +290,7 @@ fn next_status(
     let health = health::of_boundary(boundary, evidence, &observed.health);
     next.conditions.extend(api::conditions::merge(&before.conditions, health, generation, *now));
     let has_new_refusals = before.guard_counter.is_some() && newly_refused(observed) > 0;
-    if only_takes_progressed(&before, &next) && !has_new_refusals {
+    if only_keys_were_taken(&before, &next) && !has_new_refusals {
         return before;
     }
     // A first reading alone must not trigger a write, because an older CRD prunes the field.
@@ -304,9 +304,9 @@ fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
     fence.map(|fence| fence.epoch)
 }
 
-/// Whether two statuses differ only by further takes of keys. Those are the steady state of a lock with
-/// `epochs: Database`, and are published with the next other change (docs/design.md, Invariant 5).
-fn only_takes_progressed(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
+/// Whether two statuses differ only because workers have taken more keys. With `epochs: Database` they do so
+/// all the time, so that alone must not cause a status write (docs/design.md, Invariant 5).
+fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
     before.keys.zip(next.keys).is_some_and(|(before, next)| before.applied_floor == next.applied_floor)
         && before.fence.as_ref().is_some_and(|fence| Some(fence.epoch) <= epoch(next.fence.as_ref()))
         && WriteBoundaryStatus { fence: before.fence.clone(), keys: before.keys, ..next.clone() } == *before
@@ -343,7 +343,8 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
     // An owner that takes the fence itself moves it before the lock's status shows the new epoch. Keep the
     // previous term's count until the lock has recorded it.
     let is_ahead = observed.lock.and_then(|lock| lock.status.as_ref()?.epoch) < Some(epoch);
-    // The highest epoch of all keys ends no term, so the last count stays until there is a new one.
+    // With keys, the fence shows the highest epoch of any key. Its rise does not mean that the counted term
+    // has ended, so the count stays until further writes are refused.
     let is_keyed = observed.keys.is_some();
     let known = before.refused.as_ref().filter(|refused| refused.epoch >= epoch || is_ahead || is_keyed);
     let added = newly_refused(observed);
@@ -382,8 +383,8 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
         return None;
     }
     if has_fence_of(boundary, &owner) {
-        // Only a new reading, which also repeats the activation, replaces it. With an older one, the status
-        // would alternate between the two fences at every reconcile.
+        // The status already shows this activation. Only an unreported reading of the fence overrides that: with
+        // an older reading, the status would alternate between the two fences at every reconcile.
         return boundary.status.as_ref()?.fence.clone().filter(|_| observed.unreported.fence.is_none());
     }
     // Keep the activation time if an earlier generation already had this fence.
@@ -564,7 +565,7 @@ mod tests {
         assert!(!may_wait(1, json!({"fence": fence(8), "verdict": "Violated"})));
     }
 
-    /// Invariant 5: the takes of a lock with `epochs: Database` are its steady state.
+    /// Invariant 5: with `epochs: Database`, workers take keys all the time, which must not cause status writes.
     #[test]
     fn rising_epoch_of_keys_is_published_only_with_another_change() {
         let coordinator = json!({"external": {"system": "Redis", "token": "None", "epochs": "Database"}});

@@ -97,23 +97,24 @@ pub struct LockSnapshot {
     pub lock: Arc<FencedLock>,
     /// Schema violations in the spec.
     pub field_errors: Vec<FieldError>,
-    /// The older lock on the same Lease.
+    /// The name of an older FencedLock that declares the same Lease. Only the oldest one gets grants.
     pub older: Option<String>,
     /// The Lease.
     pub lease: LeaseRead,
     /// The holder's pod.
     pub pod: PodRead,
-    /// The uids of the pods in the holders' namespace, if they were listed.
+    /// The uids of the pods that exist in the holders' namespace, or `None` if they were not listed.
     pub living: Option<BTreeSet<String>>,
     /// The lock's boundaries, starting with those in `spec.writeBoundaries`.
     pub boundaries: Vec<BoundaryEntry>,
     /// The error message, if the boundaries could not be listed.
     pub boundaries_unread: Option<String>,
-    /// The reservation.
+    /// The block of epochs that is reserved for the lock's name (docs/design.md, Epochs).
     pub reservation: Result<Option<Reservation>, ReservationError>,
-    /// The highest epoch that this process saw for the lock.
+    /// The highest `status.epoch` that this process has seen for the lock's uid. If the status now shows a
+    /// lower one, the cluster was restored.
     pub remembered: Option<Epoch>,
-    /// Fences behind trusted guards.
+    /// The fences behind guards that the operator installed or proved. The next epoch must exceed them.
     pub fences: Vec<TrustedFence>,
     /// Boundaries whose fences are not known, by their names.
     pub unreadable_fences: BTreeMap<String, UnreadFence>,
@@ -143,7 +144,7 @@ pub enum Freshness {
 }
 
 impl LockSnapshot {
-    /// Whether an activation of the recorded grant met a later fence.
+    /// Whether an activation of the recorded grant found a fence that had already moved past it.
     pub fn is_superseded(&self) -> bool {
         self.activations.values().any(|a| matches!(a, ActivationState::Superseded(_)))
     }

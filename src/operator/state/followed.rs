@@ -44,7 +44,7 @@ pub(crate) trait Followable: Clone {
 /// an ordinary failover causes no additional status write.
 const LAPSE_MARGIN: Duration = Duration::from_secs(5);
 
-/// Whether an object's followers know that it has lapsed.
+/// Whether an object's followers know that it has lapsed: it expired more than [`LAPSE_MARGIN`] ago.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LapseNotice {
     NotGiven,
@@ -64,9 +64,9 @@ struct Entry<T: Followable> {
     /// The number of watch events, used to detect one that arrives during an uncached read.
     events: u64,
     /// When this process saw the last renewal.
-    since: Instant,
+    renewed_at: Instant,
     /// Whether the expiry of the latest state was already counted.
-    lapsed: bool,
+    is_expiry_counted: bool,
     lapse_notice: LapseNotice,
 }
 
@@ -83,30 +83,28 @@ impl<T: Followable> Entry<T> {
     /// Whether the latest state expired more than `margin` ago.
     fn is_expired(&self, margin: Duration, now: Instant) -> bool {
         let Some(Lookup::Found(state)) = &self.latest else { return false };
-        state.lifetime().is_some_and(|lifetime| now.duration_since(self.since) > lifetime + margin)
+        state.lifetime().is_some_and(|lifetime| now.duration_since(self.renewed_at) > lifetime + margin)
     }
 
     /// Returns `true` the first time that the latest state is found expired.
-    fn count_expiry(&mut self, now: Instant) -> bool {
-        let count_expiry = !self.lapsed && self.is_expired(Duration::ZERO, now);
-        self.lapsed |= count_expiry;
-        count_expiry
+    fn take_new_expiry(&mut self, now: Instant) -> bool {
+        self.is_expired(Duration::ZERO, now) && !std::mem::replace(&mut self.is_expiry_counted, true)
     }
 
     /// Replaces the latest state. Returns whether the previous one had expired without being counted.
     fn replace(&mut self, latest: Lookup<T>) -> bool {
         let now = Instant::now();
-        let lapsed = self.count_expiry(now);
+        let had_expired = self.take_new_expiry(now);
         if !matches!((&latest, &self.latest), (Lookup::Found(new), Some(Lookup::Found(known))) if !new.renews(known))
         {
-            self.since = now;
-            self.lapsed = false;
+            self.renewed_at = now;
+            self.is_expiry_counted = false;
             if std::mem::replace(&mut self.lapse_notice, LapseNotice::NotGiven) == LapseNotice::Published {
                 self.followers.iter_mut().for_each(|(_, used)| *used = None);
             }
         }
         self.latest = Some(latest);
-        lapsed
+        had_expired
     }
 
     fn set_baseline(&mut self, lock: &Key, seen: &Lookup<T>, baseline: impl FnOnce(&T) -> T) {
@@ -145,79 +143,74 @@ struct Inner<T: Followable> {
     entries: HashMap<Key, Box<Entry<T>>>,
     followed_by_lock: HashMap<Key, Key>,
     /// The number of expiries since the last call to `take_expiry_count`.
-    count_expiry: u64,
+    expiry_count: u64,
 }
 
 impl<T: Followable> Default for Followed<T> {
     fn default() -> Self {
-        Self(Mutex::new(Inner { entries: HashMap::new(), followed_by_lock: HashMap::new(), count_expiry: 0 }))
+        Self(Mutex::new(Inner { entries: HashMap::new(), followed_by_lock: HashMap::new(), expiry_count: 0 }))
     }
 }
 
 impl<T: Followable> Followed<T> {
-    fn locked<R>(&self, work: impl FnOnce(&mut Inner<T>) -> R) -> R {
-        work(&mut self.0.lock())
-    }
-
     /// Makes `lock` follow only this object, or none. No later event for the object is lost. If this is a
     /// change, returns the other followers of the old and the new object.
     pub(crate) fn follow(&self, lock: &Key, object: Option<&Key>) -> Vec<Key> {
-        self.locked(|inner| {
-            let mut others = Vec::new();
-            if inner.followed_by_lock.get(lock) == object {
-                return others;
+        let mut inner = self.0.lock();
+        let mut others = Vec::new();
+        if inner.followed_by_lock.get(lock) == object {
+            return others;
+        }
+        if let Some(old) = inner.followed_by_lock.remove(lock)
+            && let Some(entry) = inner.entries.get_mut(&old)
+        {
+            entry.followers.remove(lock);
+            others.extend(entry.followers.keys().cloned());
+            if entry.followers.is_empty() {
+                inner.entries.remove(&old);
             }
-            if let Some(old) = inner.followed_by_lock.remove(lock)
-                && let Some(entry) = inner.entries.get_mut(&old)
-            {
-                entry.followers.remove(lock);
-                others.extend(entry.followers.keys().cloned());
-                if entry.followers.is_empty() {
-                    inner.entries.remove(&old);
-                }
-            }
-            if let Some(object) = object {
-                inner.followed_by_lock.insert(lock.clone(), object.clone());
-                let new = || {
-                    // Nearly every object has one follower, and the default capacity is four.
-                    let followers = LiteMap::with_capacity(1);
-                    let since = Instant::now();
-                    Box::new(Entry {
-                        followers,
-                        latest: None,
-                        listed: true,
-                        events: 0,
-                        since,
-                        lapsed: false,
-                        lapse_notice: LapseNotice::NotGiven,
-                    })
-                };
-                let entry = inner.entries.entry(object.clone()).or_insert_with(new);
-                others.extend(entry.followers.keys().cloned());
-                entry.followers.insert(lock.clone(), None);
-            }
-            others
-        })
+        }
+        if let Some(object) = object {
+            inner.followed_by_lock.insert(lock.clone(), object.clone());
+            let new = || {
+                // Nearly every object has one follower, and the default capacity is four.
+                let followers = LiteMap::with_capacity(1);
+                Box::new(Entry {
+                    followers,
+                    latest: None,
+                    listed: true,
+                    events: 0,
+                    renewed_at: Instant::now(),
+                    is_expiry_counted: false,
+                    lapse_notice: LapseNotice::NotGiven,
+                })
+            };
+            let entry = inner.entries.entry(object.clone()).or_insert_with(new);
+            others.extend(entry.followers.keys().cloned());
+            entry.followers.insert(lock.clone(), None);
+        }
+        others
     }
 
     /// The locks that follow an object, in the order of their names.
     pub(crate) fn followers(&self, object: &Key) -> Vec<Key> {
-        self.locked(|inner| {
-            inner.entries.get(object).map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
-        })
+        self.0
+            .lock()
+            .entries
+            .get(object)
+            .map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
     }
 
     /// The object that a lock follows, and its latest state if that is known.
     pub(crate) fn followed_by(&self, lock: &Key) -> Option<(Key, Lookup<T>)> {
-        self.locked(|inner| {
-            let object = inner.followed_by_lock.get(lock)?;
-            Some((object.clone(), inner.entries.get(object)?.latest.clone()?))
-        })
+        let inner = self.0.lock();
+        let object = inner.followed_by_lock.get(lock)?;
+        Some((object.clone(), inner.entries.get(object)?.latest.clone()?))
     }
 
     /// Whether a lock follows an object.
     pub(crate) fn is_followed(&self, object: &Key) -> bool {
-        self.locked(|inner| inner.entries.contains_key(object))
+        self.0.lock().entries.contains_key(object)
     }
 
     /// Returns the cached state for a reconcile of `lock`. Later states are compared with the result of
@@ -228,17 +221,16 @@ impl<T: Followable> Followed<T> {
         object: &Key,
         baseline: impl FnOnce(&T) -> T,
     ) -> Option<Lookup<T>> {
-        self.locked(|inner| {
-            let entry = inner.entries.get_mut(object)?;
-            let latest = entry.latest.clone()?;
-            entry.set_baseline(lock, &latest, baseline);
-            Some(latest)
-        })
+        let mut inner = self.0.lock();
+        let entry = inner.entries.get_mut(object)?;
+        let latest = entry.latest.clone()?;
+        entry.set_baseline(lock, &latest, baseline);
+        Some(latest)
     }
 
     /// Begins an uncached read. Returns the event count to pass to [`Followed::read`].
     pub(crate) fn begin_read(&self, object: &Key) -> u64 {
-        self.locked(|inner| inner.entries.get(object).map_or(0, |entry| entry.events))
+        self.0.lock().entries.get(object).map_or(0, |entry| entry.events)
     }
 
     /// Records the result of an uncached read for a reconcile of `lock`. Returns the locks to requeue if a
@@ -251,123 +243,114 @@ impl<T: Followable> Followed<T> {
         seen: &Lookup<T>,
         baseline: impl FnOnce(&T) -> T,
     ) -> Vec<Key> {
-        self.locked(|inner| {
-            let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
-            let newer_event = match (seen, &entry.latest) {
-                (Lookup::Found(read), Some(Lookup::Found(event))) if read.is_older_than(event) => true,
-                (Lookup::Found(read), Some(Lookup::Found(event))) if event.is_older_than(read) => false,
-                _ => entry.events != event_count,
-            };
-            if !newer_event {
-                inner.count_expiry += u64::from(entry.replace(seen.clone()));
-            }
-            entry.set_baseline(lock, seen, baseline);
-            if newer_event { entry.wake() } else { Vec::new() }
-        })
+        let inner = &mut *self.0.lock();
+        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        let newer_event = match (seen, &entry.latest) {
+            (Lookup::Found(read), Some(Lookup::Found(event))) if read.is_older_than(event) => true,
+            (Lookup::Found(read), Some(Lookup::Found(event))) if event.is_older_than(read) => false,
+            _ => entry.events != event_count,
+        };
+        if !newer_event {
+            inner.expiry_count += u64::from(entry.replace(seen.clone()));
+        }
+        entry.set_baseline(lock, seen, baseline);
+        if newer_event { entry.wake() } else { Vec::new() }
     }
 
     /// Records a watch event. Returns the locks to reconcile: none for a renewal.
     pub(crate) fn apply_event(&self, object: &Key, state: T, from_relist: bool) -> Vec<Key> {
-        self.locked(|inner| {
-            let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
-            entry.listed = true;
-            entry.events += 1;
-            let late = matches!(&entry.latest, Some(Lookup::Found(known)) if state.is_older_than(known));
-            // A list is a consistent snapshot, so accept it even if it is older, as after a cluster restore.
-            if late && !from_relist {
-                return Vec::new();
-            }
-            let lapsed = entry.replace(Lookup::Found(state));
-            let wake = entry.wake();
-            inner.count_expiry += u64::from(lapsed);
-            wake
-        })
+        let inner = &mut *self.0.lock();
+        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        entry.listed = true;
+        entry.events += 1;
+        let late = matches!(&entry.latest, Some(Lookup::Found(known)) if state.is_older_than(known));
+        // A list is a consistent snapshot, so accept it even if it is older, as after a cluster restore.
+        if late && !from_relist {
+            return Vec::new();
+        }
+        let had_expired = entry.replace(Lookup::Found(state));
+        let wake = entry.wake();
+        inner.expiry_count += u64::from(had_expired);
+        wake
     }
 
     /// The number of states that expired without renewal since the last call, by this process's clock.
     pub(crate) fn take_expiry_count(&self, now: Instant) -> u64 {
-        self.locked(|inner| {
-            let newly_expired =
-                inner.entries.values_mut().map(|entry| u64::from(entry.count_expiry(now))).sum::<u64>();
-            std::mem::take(&mut inner.count_expiry) + newly_expired
-        })
+        let mut inner = self.0.lock();
+        let newly_expired =
+            inner.entries.values_mut().map(|entry| u64::from(entry.take_new_expiry(now))).sum::<u64>();
+        std::mem::take(&mut inner.expiry_count) + newly_expired
     }
 
     /// Whether the object that a lock follows was not renewed in time, by this process's clock.
     pub(crate) fn has_lapsed(&self, lock: &Key, now: Instant) -> bool {
-        self.locked(|inner| {
-            let entry = inner.followed_by_lock.get(lock).and_then(|object| inner.entries.get(object));
-            entry.is_some_and(|entry| entry.is_expired(LAPSE_MARGIN, now))
-        })
+        let inner = self.0.lock();
+        let entry = inner.followed_by_lock.get(lock).and_then(|object| inner.entries.get(object));
+        entry.is_some_and(|entry| entry.is_expired(LAPSE_MARGIN, now))
     }
 
     /// The followers of the objects that have lapsed since the last call.
     pub(crate) fn take_lapsed(&self, now: Instant) -> Vec<Key> {
-        self.locked(|inner| {
-            let mut followers = Vec::new();
-            for entry in inner.entries.values_mut() {
-                if entry.lapse_notice == LapseNotice::NotGiven && entry.is_expired(LAPSE_MARGIN, now) {
-                    entry.lapse_notice = LapseNotice::Given;
-                    followers.extend(entry.followers.keys().cloned());
-                }
+        let mut inner = self.0.lock();
+        let mut followers = Vec::new();
+        for entry in inner.entries.values_mut() {
+            if entry.lapse_notice == LapseNotice::NotGiven && entry.is_expired(LAPSE_MARGIN, now) {
+                entry.lapse_notice = LapseNotice::Given;
+                followers.extend(entry.followers.keys().cloned());
             }
-            followers
-        })
+        }
+        followers
     }
 
     /// Makes the next renewal of an object wake its followers, because one of them reports a lapse.
     pub(crate) fn wake_at_renewal(&self, object: &Key) {
-        self.locked(|inner| {
-            if let Some(entry) = inner.entries.get_mut(object) {
-                entry.lapse_notice = LapseNotice::Published;
-            }
-        });
+        let mut inner = self.0.lock();
+        if let Some(entry) = inner.entries.get_mut(object) {
+            entry.lapse_notice = LapseNotice::Published;
+        }
     }
 
     /// Clears the state of an object that could not be parsed. Returns its followers, which must read it
     /// again.
     pub(crate) fn unreadable(&self, object: &Key) -> Vec<Key> {
-        self.locked(|inner| {
-            let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
-            entry.latest = None;
-            entry.listed = true;
-            entry.events += 1;
-            entry.wake()
-        })
+        let mut inner = self.0.lock();
+        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        entry.latest = None;
+        entry.listed = true;
+        entry.events += 1;
+        entry.wake()
     }
 
     /// Records a deletion. Returns the locks to reconcile.
     pub(crate) fn deleted(&self, object: &Key, last: &T) -> Vec<Key> {
-        self.locked(|inner| {
-            let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
-            if matches!(&entry.latest, Some(Lookup::Found(known)) if last.is_older_than(known)) {
-                return Vec::new();
-            }
-            entry.latest = Some(Lookup::Missing);
-            entry.events += 1;
-            entry.wake()
-        })
+        let mut inner = self.0.lock();
+        let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
+        if matches!(&entry.latest, Some(Lookup::Found(known)) if last.is_older_than(known)) {
+            return Vec::new();
+        }
+        entry.latest = Some(Lookup::Missing);
+        entry.events += 1;
+        entry.wake()
     }
 
     /// Marks the start of a relist.
     pub(crate) fn start_relist(&self) {
-        self.locked(|inner| inner.entries.values_mut().for_each(|entry| entry.listed = false));
+        self.0.lock().entries.values_mut().for_each(|entry| entry.listed = false);
     }
 
     /// Completes a relist. Returns the followers of the objects that it did not include, which must read them
     /// again.
     pub(crate) fn finish_relist(&self) -> Vec<Key> {
-        self.locked(|inner| {
-            let mut gone = BTreeSet::new();
-            for entry in inner.entries.values_mut().filter(|entry| !entry.listed) {
-                if matches!(entry.latest, Some(Lookup::Found(_))) {
-                    entry.latest = None;
-                    gone.extend(entry.followers.keys().cloned());
-                    entry.followers.iter_mut().for_each(|(_, used)| *used = None);
-                }
+        let mut inner = self.0.lock();
+        let mut followers = BTreeSet::new();
+        for entry in inner.entries.values_mut().filter(|entry| !entry.listed) {
+            if matches!(entry.latest, Some(Lookup::Found(_))) {
+                entry.latest = None;
+                followers.extend(entry.followers.keys().cloned());
+                entry.followers.iter_mut().for_each(|(_, used)| *used = None);
             }
-            gone.into_iter().collect()
-        })
+        }
+        followers.into_iter().collect()
     }
 }
 
