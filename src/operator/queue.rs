@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    fmt,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -36,7 +35,7 @@ struct QueueState {
     idle: AtomicUsize,
 }
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Schedule {
     /// The waiting objects, ordered by due time.
     order: BTreeSet<(Instant, Key)>,
@@ -44,15 +43,6 @@ struct Schedule {
     waiting: HashMap<Key, Instant>,
     /// The objects being reconciled, with the next due time of those that were queued again meanwhile.
     running: HashMap<Key, Option<Instant>>,
-}
-
-impl fmt::Debug for Schedule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Schedule")
-            .field("waiting", &self.waiting.len())
-            .field("running", &self.running.len())
-            .finish_non_exhaustive()
-    }
 }
 
 impl Schedule {

@@ -68,14 +68,13 @@ const FAILURE_TOLERANCE: Duration = Duration::from_mins(1);
 async fn run_watch<K, S>(
     shard: &Shard,
     start: impl Fn() -> S,
-    state: impl Fn(&Shard) -> &Sender<WatchState>,
+    state: &Sender<WatchState>,
     resource: &'static str,
     mut on_event: impl FnMut(Event<K>),
 ) where
     K: Debug,
     S: Stream<Item = watcher::Result<Event<K>>>,
 {
-    let state = state(shard);
     let namespace = shard.namespace.as_deref().unwrap_or_default();
     let mut backoff = BACKOFF.build();
     loop {
@@ -173,27 +172,22 @@ pub(super) async fn lapses(shard: Arc<Shard>) {
 
 /// Watches FencedLocks: each change is reconciled.
 pub(super) async fn locks(shard: Arc<Shard>) {
-    run_watch(
-        &shard,
-        || watch_stream::<FencedLock>(&shard),
-        |u| &u.watches.locks,
-        "fencedlocks.fencedlock.dev",
-        |event| match &event {
-            Event::Apply(lock) => {
-                let key = cache_lock(&shard, lock, false);
-                shard.lock_queue.push(&key);
-                shard.boundary_queue.push_all(&shard.boundaries_by_lock.members(&key));
-            }
-            Event::Delete(lock) => lock_deleted(&shard, &key_of(lock)),
-            Event::Init => shard.locks.start_relist(),
-            Event::InitApply(lock) => drop(cache_lock(&shard, lock, true)),
-            Event::InitDone => {
-                shard.locks.finish_relist().iter().for_each(|lock| lock_deleted(&shard, lock));
-                shard.lock_queue.push_all(&shard.locks.keys(|_, _| true));
-            }
-        },
-    )
-    .await;
+    let events = || watch_stream::<FencedLock>(&shard);
+    let on_event = |event: Event<Parsed<FencedLock>>| match &event {
+        Event::Apply(lock) => {
+            let key = cache_lock(&shard, lock, false);
+            shard.lock_queue.push(&key);
+            shard.boundary_queue.push_all(&shard.boundaries_by_lock.members(&key));
+        }
+        Event::Delete(lock) => lock_deleted(&shard, &key_of(lock)),
+        Event::Init => shard.locks.start_relist(),
+        Event::InitApply(lock) => drop(cache_lock(&shard, lock, true)),
+        Event::InitDone => {
+            shard.locks.finish_relist().iter().for_each(|lock| lock_deleted(&shard, lock));
+            shard.lock_queue.push_all(&shard.locks.keys(|_, _| true));
+        }
+    };
+    run_watch(&shard, events, &shard.watches.locks, "fencedlocks.fencedlock.dev", on_event).await;
 }
 
 /// Caches a lock from the watch and subscribes it to its Lease.
@@ -218,54 +212,40 @@ fn lock_deleted(shard: &Shard, key: &Key) {
 /// Watches WriteBoundaries. A change requeues the boundary and its lock. Adding, moving or deleting one also
 /// requeues the locks that list it.
 pub(super) async fn boundaries(shard: Arc<Shard>) {
-    run_watch(
-        &shard,
-        || watch_stream::<WriteBoundary>(&shard),
-        |u| &u.watches.boundaries,
-        "writeboundaries.fencedlock.dev",
-        |event| match &event {
-            Event::Apply(boundary) => {
-                let key = key_of(boundary);
-                let is_known = boundary
-                    .lock()
-                    .is_some_and(|lock| shard.boundaries_by_lock.members(&key.sibling(lock)).contains(&key));
-                let previous_lock = cache_boundary(&shard, boundary, false);
-                shard.boundary_queue.push(&key);
-                shard
-                    .lock_queue
-                    .push_all(boundary.lock().map(|lock| key.sibling(lock)).iter().chain(&previous_lock));
-                if !is_known {
-                    requeue_locks_listing(&shard, &key);
-                }
+    let events = || watch_stream::<WriteBoundary>(&shard);
+    let on_event = |event: Event<Parsed<WriteBoundary>>| match &event {
+        Event::Apply(boundary) => {
+            let key = key_of(boundary);
+            let is_known = boundary
+                .lock()
+                .is_some_and(|lock| shard.boundaries_by_lock.members(&key.sibling(lock)).contains(&key));
+            let previous_lock = cache_boundary(&shard, boundary, false);
+            shard.boundary_queue.push(&key);
+            shard
+                .lock_queue
+                .push_all(boundary.lock().map(|lock| key.sibling(lock)).iter().chain(&previous_lock));
+            if !is_known {
+                requeue_locks_listing(&shard, &key);
             }
-            Event::Delete(boundary) => {
-                boundary_deleted(&shard, &key_of(boundary));
-                if boundary
-                    .object
-                    .as_ref()
-                    .ok()
-                    .is_none_or(|boundary| boundary.spec.service_account.is_some())
-                {
-                    shard.deletions.notify_one();
-                }
+        }
+        Event::Delete(boundary) => {
+            boundary_deleted(&shard, &key_of(boundary));
+            if boundary.object.as_ref().ok().is_none_or(|boundary| boundary.spec.service_account.is_some()) {
+                shard.deletions.notify_one();
             }
-            Event::Init => shard.boundaries.start_relist(),
-            Event::InitApply(boundary) => drop(cache_boundary(&shard, boundary, true)),
-            Event::InitDone => {
-                if shard.boundaries.is_listed() {
-                    // The watch was interrupted, and may have missed a deletion.
-                    shard.deletions.notify_one();
-                }
-                shard
-                    .boundaries
-                    .finish_relist()
-                    .iter()
-                    .for_each(|boundary| boundary_deleted(&shard, boundary));
-                requeue_all(&shard);
+        }
+        Event::Init => shard.boundaries.start_relist(),
+        Event::InitApply(boundary) => drop(cache_boundary(&shard, boundary, true)),
+        Event::InitDone => {
+            if shard.boundaries.is_listed() {
+                // The watch was interrupted, and may have missed a deletion.
+                shard.deletions.notify_one();
             }
-        },
-    )
-    .await;
+            shard.boundaries.finish_relist().iter().for_each(|boundary| boundary_deleted(&shard, boundary));
+            requeue_all(&shard);
+        }
+    };
+    run_watch(&shard, events, &shard.watches.boundaries, "writeboundaries.fencedlock.dev", on_event).await;
 }
 
 /// Caches a boundary from the watch. Returns its previous lock if the reference changed.
@@ -316,26 +296,20 @@ pub(super) async fn leases(shard: Arc<Shard>) {
     };
     let events = || watcher(api::<LeaseEvent>(&shard), config.clone()).default_backoff();
     let state = |lease: &LeaseEvent| lease.view.clone();
-    run_watch(
-        &shard,
-        events,
-        |u| &u.watches.leases,
-        "leases.coordination.k8s.io",
-        |event| {
-            // First, because `follow` starts the reconcile that needs the renewal.
-            record_renewal(&shard, &event);
-            let key = follow(&shard, &shard.leases, &event, state);
-            match (&event, key) {
-                (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
-                    shard.unclassified.apply_event(key, lease, Instant::now());
-                }
-                (_, Some(key)) => shard.unclassified.remove(&key),
-                (Event::Init, None) => shard.unclassified.start_relist(),
-                (_, None) => shard.unclassified.finish_relist(),
+    let on_event = |event: Event<LeaseEvent>| {
+        // First, because `follow` starts the reconcile that needs the renewal.
+        record_renewal(&shard, &event);
+        let key = follow(&shard, &shard.leases, &event, state);
+        match (&event, key) {
+            (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
+                shard.unclassified.apply_event(key, lease, Instant::now());
             }
-        },
-    )
-    .await;
+            (_, Some(key)) => shard.unclassified.remove(&key),
+            (Event::Init, None) => shard.unclassified.start_relist(),
+            (_, None) => shard.unclassified.finish_relist(),
+        }
+    };
+    run_watch(&shard, events, &shard.watches.leases, "leases.coordination.k8s.io", on_event).await;
 }
 
 fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
@@ -358,14 +332,8 @@ pub(super) async fn pods(shard: Arc<Shard>) {
         let resource_version = pod.resource_version().unwrap_or_default();
         Some(CachedPod { uid, resource_version, view: None })
     };
-    run_watch(
-        &shard,
-        events,
-        |u| &u.watches.pods,
-        "pods",
-        |event| drop(follow(&shard, &shard.pods, &event, state)),
-    )
-    .await;
+    let on_event = |event| drop(follow(&shard, &shard.pods, &event, state));
+    run_watch(&shard, events, &shard.watches.pods, "pods", on_event).await;
 }
 
 /// Applies a watch event to `followed` and requeues the affected locks. An unparsable object requeues its

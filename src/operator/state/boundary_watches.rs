@@ -1,7 +1,7 @@
 //! Receives change notifications from backends, in one task for each boundary's current generation. A
 //! notification only brings an examination or activation forward. The same task shows whether the store answers.
 
-use std::{collections::HashMap, fmt, sync::Arc, time::Instant};
+use std::{collections::HashMap, sync::Arc, time::Instant};
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
@@ -23,12 +23,6 @@ struct Watch {
 /// The watches, by boundary.
 #[derive(Default)]
 pub(crate) struct BoundaryWatches(Mutex<HashMap<Key, Watch>>);
-
-impl fmt::Debug for BoundaryWatches {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BoundaryWatches")
-    }
-}
 
 impl BoundaryWatches {
     /// Starts watching the boundary's current generation, unless it is already watched. `callbacks` returns

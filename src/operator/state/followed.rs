@@ -194,11 +194,8 @@ impl<T: Followable> Followed<T> {
 
     /// The locks that follow an object, in the order of their names.
     pub(crate) fn followers(&self, object: &Key) -> Vec<Key> {
-        self.0
-            .lock()
-            .entries
-            .get(object)
-            .map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
+        let inner = self.0.lock();
+        inner.entries.get(object).map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
     }
 
     /// The object that a lock follows, and its latest state if that is known.
@@ -268,10 +265,8 @@ impl<T: Followable> Followed<T> {
         if late && !from_relist {
             return Vec::new();
         }
-        let had_expired = entry.replace(Lookup::Found(state));
-        let wake = entry.wake();
-        inner.expiry_count += u64::from(had_expired);
-        wake
+        inner.expiry_count += u64::from(entry.replace(Lookup::Found(state)));
+        entry.wake()
     }
 
     /// The number of states that expired without renewal since the last call, by this process's clock.

@@ -17,40 +17,31 @@ struct Inner {
     group_of: HashMap<Key, Key>,
 }
 
-impl Inner {
-    fn put(&mut self, member: &Key, group: Option<&Key>) -> Option<Key> {
-        let old = self.group_of.remove(member);
+impl Groups {
+    /// Puts a member into a group, or into none. Returns the group that it left.
+    pub(crate) fn put(&self, member: &Key, group: Option<&Key>) -> Option<Key> {
+        let mut inner = self.0.lock();
+        let old = inner.group_of.remove(member);
         if let Some(old) = &old
-            && let Some(members) = self.members.get_mut(old)
+            && let Some(members) = inner.members.get_mut(old)
         {
             members.retain(|other| other != member);
             if members.is_empty() {
-                self.members.remove(old);
+                inner.members.remove(old);
             }
         }
         if let Some(group) = group {
-            self.group_of.insert(member.clone(), group.clone());
-            let members = self.members.entry(group.clone()).or_default();
+            inner.group_of.insert(member.clone(), group.clone());
+            let members = inner.members.entry(group.clone()).or_default();
             members.reserve_exact(1);
             members.insert(members.partition_point(|other| other < member), member.clone());
         }
         old.filter(|old| Some(old) != group)
     }
-}
-
-impl Groups {
-    fn locked<R>(&self, work: impl FnOnce(&mut Inner) -> R) -> R {
-        work(&mut self.0.lock())
-    }
-
-    /// Puts a member into a group, or into none. Returns the group that it left.
-    pub(crate) fn put(&self, member: &Key, group: Option<&Key>) -> Option<Key> {
-        self.locked(|inner| inner.put(member, group))
-    }
 
     /// The members of a group, in the order of their names.
     pub(crate) fn members(&self, group: &Key) -> Vec<Key> {
-        self.locked(|inner| inner.members.get(group).cloned().unwrap_or_default())
+        self.0.lock().members.get(group).cloned().unwrap_or_default()
     }
 }
 

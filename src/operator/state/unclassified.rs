@@ -17,12 +17,7 @@ const PER_ROUND: usize = 10;
 
 /// The Leases of a shard that applications use as locks.
 #[derive(Debug, Default)]
-pub(crate) struct Unclassified(Mutex<Inner>);
-
-#[derive(Debug, Default)]
-struct Inner {
-    candidates: HashMap<Key, Candidate>,
-}
+pub(crate) struct Unclassified(Mutex<HashMap<Key, Candidate>>);
 
 #[derive(Debug)]
 struct Candidate {
@@ -40,48 +35,37 @@ impl Candidate {
 }
 
 impl Unclassified {
-    fn locked<R>(&self, work: impl FnOnce(&mut Inner) -> R) -> R {
-        work(&mut self.0.lock())
-    }
-
     /// Records a Lease from the watch.
     pub(crate) fn apply_event(&self, key: Key, lease: &LeaseEvent, now: Instant) {
-        self.locked(|inner| {
-            if !lease.is_lock {
-                inner.candidates.remove(&key);
-                return;
-            }
-            let new = Candidate { since: now, suppressed_until: None, is_reported: false, listed: true };
-            let seen = inner.candidates.entry(key).or_insert(new);
-            seen.suppressed_until = lease.suppressed_until;
-            seen.listed = true;
-        });
+        let mut candidates = self.0.lock();
+        if !lease.is_lock {
+            candidates.remove(&key);
+            return;
+        }
+        let new = Candidate { since: now, suppressed_until: None, is_reported: false, listed: true };
+        let seen = candidates.entry(key).or_insert(new);
+        seen.suppressed_until = lease.suppressed_until;
+        seen.listed = true;
     }
 
     /// Removes a deleted Lease.
     pub(crate) fn remove(&self, key: &Key) {
-        self.locked(|inner| inner.candidates.remove(key));
+        self.0.lock().remove(key);
     }
 
     /// Marks the start of a relist.
     pub(crate) fn start_relist(&self) {
-        self.locked(|inner| inner.candidates.values_mut().for_each(|seen| seen.listed = false));
+        self.0.lock().values_mut().for_each(|seen| seen.listed = false);
     }
 
     /// Completes a relist and removes the Leases that it did not include.
     pub(crate) fn finish_relist(&self) {
-        self.locked(|inner| inner.candidates.retain(|_, seen| seen.listed));
+        self.0.lock().retain(|_, seen| seen.listed);
     }
 
     /// The number of Leases with neither a FencedLock nor a current suppression.
     pub(crate) fn count(&self, now: Timestamp, is_declared: impl Fn(&Key) -> bool) -> usize {
-        self.locked(|inner| {
-            inner
-                .candidates
-                .iter()
-                .filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key))
-                .count()
-        })
+        self.0.lock().iter().filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key)).count()
     }
 
     /// The next Leases to report: unreported, and first seen before `before`. The grace period lets a user
@@ -92,20 +76,17 @@ impl Unclassified {
         before: Instant,
         is_declared: impl Fn(&Key) -> bool,
     ) -> Vec<Key> {
-        self.locked(|inner| {
-            let due = inner.candidates.iter().filter(|(key, seen)| {
-                !seen.is_reported && seen.since < before && seen.is_unsuppressed(now) && !is_declared(key)
-            });
-            due.take(PER_ROUND).map(|(key, _)| key.clone()).collect()
-        })
+        let candidates = self.0.lock();
+        let due = candidates.iter().filter(|(key, seen)| {
+            !seen.is_reported && seen.since < before && seen.is_unsuppressed(now) && !is_declared(key)
+        });
+        due.take(PER_ROUND).map(|(key, _)| key.clone()).collect()
     }
 
     pub(crate) fn mark_reported(&self, key: &Key) {
-        self.locked(|inner| {
-            if let Some(seen) = inner.candidates.get_mut(key) {
-                seen.is_reported = true;
-            }
-        });
+        if let Some(seen) = self.0.lock().get_mut(key) {
+            seen.is_reported = true;
+        }
     }
 }
 
