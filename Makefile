@@ -110,12 +110,13 @@ test-clients-released: ## run every scenario with the released worker libraries 
 	$(BUILD)
 	for copy in tests/compat/*/clients; do CLIENTS_RELEASE=$$(basename "$${copy%/*}") hack/clients-test.sh || exit; done
 
+# Many control planes run at once. With one thread each, they spend less CPU time on waking up.
 .PHONY: test-cluster
 test-cluster: ## test on a real control plane
 	@hack/deps.sh $@
 	@hack/build-tools.sh > /dev/null
 	@hack/build-clients.sh python java go lock-services python-library java-library drivers
-	$(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS))
+	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS))
 
 .PHONY: test-controllers
 test-controllers: ## test the guards with kube-controller-manager
@@ -249,7 +250,7 @@ fuzz: ## fuzz each of our five parsers for ten minutes; needs a C++ compiler
 	hack/fuzz.sh
 
 .PHONY: lint
-lint: ## check formatting, clippy, rustdoc, licences, shell, Go, Python, Java, JavaScript and Ruby
+lint: ## check formatting, clippy, rustdoc, licences, spelling, shell, Go, Python, Java, JavaScript and Ruby
 	@hack/deps.sh $@
 	@$(MAKE) --no-print-directory --jobs --output-sync=line lint-rust lint-others
 

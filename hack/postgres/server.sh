@@ -52,7 +52,7 @@ finish() {
 trap finish EXIT
 echo postgres > "$dir/password"
 [ "$(id -u)" != 0 ] || chown postgres "$dir/password"
-as "$bin/initdb" --pgdata="$data" --username=postgres --auth=scram-sha-256 --pwfile="$dir/password" --encoding=UTF8 --locale=C.UTF-8 > "$dir/initdb.log" 2>&1 ||
+as "$bin/initdb" --no-sync --pgdata="$data" --username=postgres --auth=scram-sha-256 --pwfile="$dir/password" --encoding=UTF8 --locale=C.UTF-8 > "$dir/initdb.log" 2>&1 ||
   die "initdb failed: $(tail -3 "$dir/initdb.log")"
 as openssl req -new -x509 -days 3650 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout "$data/server.key" -out "$data/server.crt" > /dev/null 2>&1 || true
 chmod 600 "$data/server.key" 2> /dev/null || true

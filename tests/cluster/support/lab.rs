@@ -4,7 +4,7 @@ use std::{
     net::{SocketAddr, TcpListener},
     path::PathBuf,
     process::{Command, Output},
-    sync::{Arc, atomic::AtomicU64, atomic::Ordering},
+    sync::{Arc, LazyLock, atomic::AtomicU64, atomic::Ordering},
     time::Duration,
 };
 
@@ -19,11 +19,12 @@ use k8s_openapi::{
 };
 use kube::{
     Api, Client, Config,
-    api::PostParams,
+    api::{ApiResource, DynamicObject, PostParams},
     config::{AuthInfo, KubeConfigOptions, Kubeconfig},
     runtime::wait::{Condition as WaitCondition, await_condition},
 };
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -89,6 +90,25 @@ pub fn helm(args: &[&str]) -> Output {
     command.output().unwrap()
 }
 
+/// Renders some of the chart's templates.
+fn render(release: &str, namespace: &str, templates: &[&str], extra_args: &[&str]) -> String {
+    let files: Vec<_> = templates.iter().map(|template| format!("templates/{template}.yaml")).collect();
+    let show_only = files.iter().flat_map(|file| ["--show-only", file.as_str()]);
+    let args = ["template", release, CHART, "--namespace", namespace]
+        .into_iter()
+        .chain(show_only)
+        .chain(extra_args.iter().copied());
+    let output = helm(&args.collect::<Vec<_>>());
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+/// Renders the ServiceAccount and the roles of an operator that runs in `namespace`.
+fn render_account(namespace: &str, watched: &[&str]) -> String {
+    let values = format!("namespaces={{{}}}", watched.join(","));
+    render("fencedlock", namespace, &["serviceaccount", "rbac"], &["--set", &values])
+}
+
 /// Creates an admin client for a control plane.
 pub async fn admin(plane: &ControlPlane) -> Client {
     // With RUST_LOG set, a failing test shows what the operator did.
@@ -114,8 +134,30 @@ impl Lab {
         let namespace = format!("lab-{}", COUNT.fetch_add(1, Ordering::Relaxed));
         let lab = Self { plane, namespace, admin: admin(plane).await };
         lab.create_namespace(&lab.namespace).await;
-        lab.install_chart(&[&lab.namespace]);
+        lab.create_operator_account().await;
         lab
+    }
+
+    /// Has the effect of `install_chart` for this namespace. Starting Helm and kubectl for every test would
+    /// take minutes in total, so the chart is rendered once, for a placeholder.
+    async fn create_operator_account(&self) {
+        const PLACEHOLDER: &str = "placeholder-namespace";
+        static MANIFESTS: LazyLock<String> = LazyLock::new(|| render_account(PLACEHOLDER, &[PLACEHOLDER]));
+        // The name of the heartbeat Lease contains a hash of the namespaces.
+        let hash = |namespace: &str| -> String {
+            Sha256::digest(namespace)[..5].iter().map(|byte| format!("{byte:02x}")).collect()
+        };
+        let manifests = MANIFESTS
+            .replace(PLACEHOLDER, &self.namespace)
+            .replace(&hash(PLACEHOLDER), &hash(&self.namespace));
+        for object in serde_saphyr::from_multiple::<DynamicObject>(&manifests).unwrap() {
+            let resource = ApiResource::from_gvk(&object.types.as_ref().unwrap().try_into().unwrap());
+            let api: Api<DynamicObject> = match &object.metadata.namespace {
+                Some(namespace) => Api::namespaced_with(self.admin.clone(), namespace, &resource),
+                None => Api::all_with(self.admin.clone(), &resource),
+            };
+            api.create(&PostParams::default(), &object).await.unwrap();
+        }
     }
 
     pub async fn create_namespace(&self, name: &str) {
@@ -128,21 +170,12 @@ impl Lab {
 
     /// Applies some of the chart's templates, as a release of this name.
     pub fn apply_templates(&self, release: &str, templates: &[&str], extra_args: &[&str]) {
-        let files: Vec<_> = templates.iter().map(|template| format!("templates/{template}.yaml")).collect();
-        let show_only = files.iter().flat_map(|file| ["--show-only", file.as_str()]);
-        let args = ["template", release, CHART, "--namespace", &self.namespace]
-            .into_iter()
-            .chain(show_only)
-            .chain(extra_args.iter().copied());
-        let output = helm(&args.collect::<Vec<_>>());
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        self.plane.kubectl(&["apply", "-f", "-"], &String::from_utf8(output.stdout).unwrap());
+        self.plane.kubectl(&["apply", "-f", "-"], &render(release, &self.namespace, templates, extra_args));
     }
 
     /// Installs the chart's ServiceAccount and roles, for the given namespaces.
     pub fn install_chart(&self, namespaces: &[&str]) {
-        let namespaces = format!("namespaces={{{}}}", namespaces.join(","));
-        self.apply_templates("fencedlock", &["serviceaccount", "rbac"], &["--set", &namespaces]);
+        self.plane.kubectl(&["apply", "-f", "-"], &render_account(&self.namespace, namespaces));
     }
 
     /// The user name of the operator of this lab.
