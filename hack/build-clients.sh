@@ -66,7 +66,7 @@ build_drivers() {
 
 lint=.cache/lint-$(cat hack/clients/*/requirements.txt | sha256sum | cut -c1-16)
 build_lint() {
-  echo "clients: mypy and ruff" >&2
+  echo "clients: mypy, ruff and typos" >&2
   environment "$lint" hack/clients/lint/requirements.txt
 }
 
