@@ -12,7 +12,7 @@ use crate::support::{self as pg, Db, activate, examine, is_proven, sqlstate, tex
 use fencedlock::{
     api::{GuardMode, WriteBoundary},
     boundary::{
-        Activation, Backend, ExamineError, ExamineRequest, MovedBy,
+        Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy,
         postgres::{BoundaryRef, ConnectionSource, Postgres, trigger},
     },
     ledger::{
@@ -191,6 +191,23 @@ async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
             other => panic!("{}: {other:#?}", stored.version),
         };
         assert!(cause.contains("snapshot is older") && cause.contains("guard print"), "{cause}");
+    }
+}
+
+/// Otherwise its stored proof would count until the next scheduled examination.
+#[tokio::test]
+async fn the_first_poll_of_an_earlier_guard_requests_an_examination() {
+    for stored in versions() {
+        let db = stored.database(&[]).await;
+        let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
+        let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
+        let on_change = std::sync::Arc::new(move |change| _ = sender.send(change));
+        tokio::select! {
+            () = backend.follow(on_change).unwrap() => unreachable!(),
+            change = tokio::time::timeout(crate::common::TIMEOUT, changes.recv()) => {
+                assert_eq!(change, Ok(Some(Change::Guard)), "{}", stored.version);
+            }
+        }
     }
 }
 

@@ -42,6 +42,8 @@ pub(crate) struct FenceRecord {
     pub(crate) records_roles: bool,
     /// The hash of the writer roles at the time when one of them used a valid claim.
     pub(crate) claim_seen: Option<i64>,
+    /// Whether the guard records [`Self::last_claim_at`]. Those that do not also lack the snapshot check.
+    pub(crate) records_claim_time: bool,
     /// When a writer role last used a valid claim, by the operator's clock.
     pub(crate) last_claim_at: Option<Timestamp>,
     /// The state of the fences per key; `None` for a guard with one fence.
@@ -421,6 +423,7 @@ mod tests {
             takes: TakeState::default(),
             records_roles: true,
             claim_seen: None,
+            records_claim_time: true,
             last_claim_at: None,
             keys: None,
         };

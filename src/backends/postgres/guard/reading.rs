@@ -139,6 +139,7 @@ pub(crate) async fn read_record(
         },
         records_roles: row.get("records_roles"),
         claim_seen: row.get("claim_seen"),
+        records_claim_time: row.get("records_claim_time"),
         last_claim_at: row.get::<_, Option<f64>>("seconds_since_claim").and_then(seconds_ago),
         keys: row.get::<_, Option<bool>>("are_keys_unlogged").map(|is_unlogged| KeyState {
             is_unlogged,

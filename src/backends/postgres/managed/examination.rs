@@ -196,7 +196,7 @@ impl Postgres {
         installed: &guard::InstalledGuard,
     ) -> Result<Option<GuardTemplate>, ExamineError> {
         let refusal = match self.install(session, template).await {
-            Err(refusal @ BackendError::Refused(_)) => refusal,
+            Err(BackendError::Refused(refusal)) => refusal,
             result => return Ok(result.map(|()| None)?),
         };
         let previous = template.previous_version();
@@ -205,7 +205,7 @@ impl Postgres {
             .differences(&previous, &self.declaration)
             .is_incomplete;
         if !is_previous_complete && !installed.is_earlier_manual_guard(template) {
-            return Err(refusal.into());
+            return Err(BackendError::Refused(refusal).into());
         }
         if self.mode == GuardMode::Enforce && !template.has_keys() {
             return Err(ExamineError::VoidsProof(BackendError::Refused(format!(

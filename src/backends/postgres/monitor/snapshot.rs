@@ -133,7 +133,7 @@ impl PolledBoundary {
                 && would_refuse == 0
                 && limit.is_none()
                 && obstacle.is_none()
-                && record.records_roles
+                && record.records_claim_time
                 && !record.takes.are_enabled
                 && record.keys.is_none()
                 && !template.layout.is_shared,
