@@ -138,7 +138,12 @@ impl MySql {
             blocked::is_blocked(&context.shared.blocked, context.template.id.clone(), owner.epoch);
         let queue = if was_blocked { &context.server.blocked_grants } else { &context.server.grants };
         let Ok(_turn) = tokio::time::timeout(MAX_ACTIVATION_WAIT, queue.enter(async {})).await else {
-            return Ok(Activation::Blocked("the takeovers of other boundaries on this server".to_owned()));
+            return match context.server.outage.lock().clone() {
+                Some((_, error)) => Err(error.into()),
+                None => {
+                    Ok(Activation::Blocked("the takeovers of other boundaries on this server".to_owned()))
+                }
+            };
         };
         let session = &mut context.connect().await?;
         Server::read(session).await?;

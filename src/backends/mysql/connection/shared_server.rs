@@ -6,8 +6,11 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
-use crate::boundary::{error::BackendError, limiter::ConnectionLimiter, recent::RecentReads};
+use crate::boundary::{
+    error::BackendError, limiter::ConnectionLimiter, recent::RecentReads, sql_rules::POLL_TIMEOUT,
+};
 
 /// A server, as reached with one namespace's credential.
 pub(crate) struct SharedServer {
@@ -19,8 +22,8 @@ pub(crate) struct SharedServer {
     pub(crate) urgent_examinations: ConnectionLimiter,
     pub(crate) polls: ConnectionLimiter,
     pub(crate) permission_reads: ConnectionLimiter,
-    /// Why the server did not answer the latest poll of any boundary; `None` if it did.
-    pub(crate) outage: Mutex<Option<BackendError>>,
+    /// Since when the server has answered no poll of any boundary, and the first error.
+    pub(crate) outage: Mutex<Option<(Instant, BackendError)>>,
     /// The digest of all privileges that polls compare, by the server's identity and the login.
     pub(crate) privileges: RecentReads<(String, String), String>,
 }
@@ -36,7 +39,7 @@ impl Default for SharedServer {
             polls: limiter(2, 3),
             permission_reads: limiter(1, 1),
             outage: Mutex::default(),
-            privileges: RecentReads::default(),
+            privileges: RecentReads::new(POLL_TIMEOUT),
         }
     }
 }

@@ -95,7 +95,12 @@ async fn wait_for_turn(context: &Context, on_poll: &PollCallback) -> Turn {
             return turn;
         }
         let outage = context.server.outage.lock().clone();
-        on_poll(outage.map_or(Ok(()), Err));
+        match outage {
+            None => on_poll(Ok(())),
+            Some((since, error)) if since.elapsed() >= POLL_TIMEOUT => on_poll(Err(error)),
+            // One failed connection of another boundary is no outage yet.
+            Some(_) => {}
+        }
     }
 }
 
@@ -125,7 +130,12 @@ pub(crate) fn follow(
                 error => Err(error),
             });
             let outage = result.as_ref().err().filter(|_| !has_answered).cloned();
-            context.server.outage.lock().clone_from(&outage);
+            match &outage {
+                Some(error) => {
+                    _ = context.server.outage.lock().get_or_insert((Instant::now(), error.clone()))
+                }
+                None => *context.server.outage.lock() = None,
+            }
             on_poll(outage.map_or(Ok(()), Err));
             // An outage is no evidence about the guard.
             let Ok((state, indicators)) = result else { continue };
