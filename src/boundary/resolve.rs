@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_host_name_is_a_service_in_the_boundarys_namespace() {
+    fn a_short_host_name_is_a_service_in_the_boundary_namespace() {
         for (host, expected) in [
             ("ledger-rw", Some("ledger-rw.shop.svc")),
             ("ledger-rw.other", Some("ledger-rw.other")),
