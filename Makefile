@@ -246,7 +246,7 @@ test-deep: ## check the models with longer histories; takes minutes
 	$(CARGO) test --locked --release --test model -- --ignored --nocapture
 
 .PHONY: fuzz
-fuzz: ## fuzz each of our five parsers for ten minutes; needs a C++ compiler
+fuzz: ## fuzz each of our four parsers for ten minutes; needs a C++ compiler
 	hack/fuzz.sh
 
 .PHONY: lint

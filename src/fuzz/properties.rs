@@ -11,7 +11,7 @@ use crate::{
         Epoch, Holder,
         claim::{claim, pgoptions},
     },
-    manifests::fuzz::{splitter, yaml_fast_path},
+    manifests::fuzz::splitter,
     util::text::without_password,
 };
 
@@ -19,13 +19,8 @@ use crate::{
 pub type Target = fn(&[u8]);
 
 /// The targets, named like their directories in `fuzz/inputs`.
-pub const TARGETS: [(&str, Target); 5] = [
-    ("splitter", splitter),
-    ("yaml", yaml_fast_path),
-    ("urls", urls),
-    ("durations", durations),
-    ("claims", claims),
-];
+pub const TARGETS: [(&str, Target); 4] =
+    [("splitter", splitter), ("urls", urls), ("durations", durations), ("claims", claims)];
 
 /// An encoded password is read unchanged, and no password appears in an error or a report.
 fn urls(input: &[u8]) {

@@ -1,10 +1,9 @@
-//! The properties that `make fuzz` checks of the splitter and the YAML fast path.
+//! The property that `make fuzz` checks of the splitter.
 
 use serde_json::Value;
 
 use super::{
     chunk::{Chunk, ChunkContent, FileOrigin},
-    fast_yaml,
     parse::{Parsed, parse},
     pool,
     split::split,
@@ -38,12 +37,4 @@ pub(crate) fn splitter(input: &[u8]) {
             .collect()
     };
     assert_eq!(kinds(&objects), kinds(&documents), "{text:?}");
-}
-
-/// Whatever the fast path accepts has the value that the full parser gives it.
-pub(crate) fn yaml_fast_path(input: &[u8]) {
-    let Ok(text) = std::str::from_utf8(input) else { return };
-    if let Some(value) = fast_yaml::read(text) {
-        assert_eq!(Some(value), super::parse_value(text), "{text:?}");
-    }
 }

@@ -4,14 +4,13 @@
 //! parallel in small batches and delivered in order, so memory use does not grow with their number.
 //!
 //! `walk` finds the files, `git` applies ignore files, `split` splits them into documents, `json` finds
-//! split points in JSON, `parse` parses a document within the `limits`, `fast_yaml` is its fast path for
-//! YAML, and `pool` runs the threads. Start with [`read()`].
+//! split points in JSON, `parse` parses a document within the `limits`, and `pool` runs the threads.
+//! Start with [`read()`].
 
 #[cfg(feature = "operator")]
 pub(crate) mod boundaries;
 pub(crate) mod chunk;
 mod error;
-mod fast_yaml;
 #[cfg(all(any(test, fuzzing), feature = "operator"))]
 pub(crate) mod fuzz;
 mod git;

@@ -10,7 +10,7 @@ use serde::{
 use serde_json::{Value, value::RawValue};
 use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, Options, Spanned, budget::BudgetBreach};
 
-use super::{fast_yaml, limits};
+use super::limits;
 use crate::util::text::shorten;
 
 /// One result of parsing a document.
@@ -120,7 +120,10 @@ fn count_json_nodes(json: &[u8]) -> usize {
 /// written. Returns `None` if there are none, or if the text is not YAML.
 fn without_tags(text: &str) -> Option<String> {
     let mut untagged = text.contains('!').then(|| text.as_bytes().to_vec())?;
-    for event in fast_yaml::events(text) {
+    // Comments are skipped, because the parser can buffer only 32 consecutive ones.
+    let mut options = granit_parser::Options::default();
+    options.emit_comments = false;
+    for event in granit_parser::Parser::new_from_str_with_options(text, options) {
         let (_, span) = event.ok()?;
         let Some(range) = span.tag_span().and_then(|tag| tag.byte_range()) else { continue };
         if let Some(tag) = untagged.get_mut(range).filter(|tag| **tag != *b"!!str") {
@@ -283,11 +286,7 @@ fn strip_list_suffix(kind: &str) -> Option<&str> {
 
 fn parse_yaml(text: &str, start: u32, line: u32) -> Vec<Parsed> {
     let mut parsed = Vec::new();
-    let read = fast_yaml::read(text).map_or_else(
-        || serde_saphyr::from_str_with_options::<Value>(text, options(DuplicateKeyPolicy::Error)),
-        Ok,
-    );
-    let value = match read {
+    let value = match serde_saphyr::from_str_with_options::<Value>(text, options(DuplicateKeyPolicy::Error)) {
         Ok(value) => value,
         Err(error) => {
             let (at, message, is_duplicate) = describe_error(&error, start, line);
