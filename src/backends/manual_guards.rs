@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     api::{BoundaryType, WriteBoundarySpec, kinds::is_built_in},
-    boundary::{access::ConnectionSource, manual_guard::ManualGuard},
+    boundary::{ConnectionSource, manual_guard::ManualGuard},
 };
 
 /// `None` if the type has no guard, or the chart installs it.

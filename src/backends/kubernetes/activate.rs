@@ -12,7 +12,7 @@ use super::{
     stamp::{self, ObjectFence, Stamp, StampError, is_ahead},
     targets::ResolvedTarget,
 };
-use crate::boundary::error::BackendError;
+use crate::boundary::BackendError;
 
 /// The maximum number of objects that are stamped concurrently.
 const MAX_CONCURRENT: usize = 32;

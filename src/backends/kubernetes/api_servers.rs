@@ -26,7 +26,7 @@ use tower::{BoxError, util::MapResultLayer};
 
 use crate::{
     apiserver::{self, connect::Cluster, transport::Timeouts},
-    boundary::error::BackendError,
+    boundary::BackendError,
 };
 
 /// A DNS name that is in every API server's certificate.

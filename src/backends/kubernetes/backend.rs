@@ -23,11 +23,8 @@ use super::{
 use crate::{
     api::{ClaimKind, GuardMode, KubernetesBoundary},
     boundary::{
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, forward_methods},
-        error::BackendError,
-        fence::{Activation, Owner},
-        proof::Outcome,
-        report::{ExamineError, KeepPartial, Report},
+        Activation, Backend, BackendError, ChangeCallback, ExamineError, ExamineRequest, Observation, Owner,
+        Report, backend::forward_methods, proof::Outcome, report::KeepPartial,
     },
 };
 

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     api::{ClaimKind, GuardMode, KubernetesBoundary},
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             Outcome, Probe, ProbeFailure, ProbeResults,
             run::{RaceResult, Write, WriteResponse, impl_canary},

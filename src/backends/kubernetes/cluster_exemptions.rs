@@ -7,7 +7,7 @@ use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
 use kube::{Api, Client, ResourceExt};
 
 use super::api_servers::api_error;
-use crate::{api::SubjectExemption, boundary::error::BackendError};
+use crate::{api::SubjectExemption, boundary::BackendError};
 
 const POLICY: &str = "fencedlock-guard";
 const ANNOTATION: &str = "fencedlock.dev/exempt-subjects";

@@ -22,7 +22,7 @@ use super::{
 use crate::{
     api::{FencedLock, KubernetesBoundary, KubernetesTarget, subject::Subject},
     apiserver,
-    boundary::error::BackendError,
+    boundary::BackendError,
     epoch::Holder,
     util::text::shorten,
     verdict::{

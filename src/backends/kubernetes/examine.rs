@@ -25,8 +25,7 @@ use crate::{
     },
     apiserver,
     boundary::{
-        backend::ExamineRequest,
-        error::BackendError,
+        BackendError, ExamineRequest,
         proof::{
             Bypass, ClaimForm, Examination, GuardScope, NamedLimit, OtherGuard, Outcome, Probe, ProbeFailure,
             ProbeResults, Profile, run,

@@ -27,7 +27,7 @@ use super::{
 use crate::{
     api::{GuardMode, KubernetesBoundary, RequestExemption, WriteBoundary},
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{OtherGuard, Outcome, ProbeFailure},
     },
     epoch::Epoch,

@@ -10,7 +10,7 @@ use kube::{
 };
 use serde_json::Value;
 
-use crate::{apiserver, boundary::error::BackendError, util::digest::hash};
+use crate::{apiserver, boundary::BackendError, util::digest::hash};
 
 const GUARD: &str = include_str!("../../../charts/fencedlock/files/guard.yaml");
 const NAMED: &str = include_str!("../../../charts/fencedlock/files/named.yaml");

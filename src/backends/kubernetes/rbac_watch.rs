@@ -32,10 +32,7 @@ use tokio::{
 use super::bypass::rbac::{Rbac, RbacCache, RbacKind};
 use crate::{
     apiserver::{self, WATCH_SECONDS},
-    boundary::{
-        backend::{Change, ChangeCallback},
-        weak_map::WeakMap,
-    },
+    boundary::{Change, ChangeCallback, weak_map::WeakMap},
 };
 
 /// The minimum interval between two comparisons, so that a burst of changes costs one.

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     api::{ClaimKind, GuardMode, KubernetesBoundary, RequestExemption},
-    boundary::{error::BackendError, fence::Fence},
+    boundary::{BackendError, Fence},
     epoch::{Epoch, Holder},
 };
 

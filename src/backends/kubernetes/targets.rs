@@ -14,7 +14,7 @@ use kube::{
 
 use super::{api_servers::api_error, stamp};
 use crate::{
-    api::KubernetesTarget, apiserver, boundary::error::BackendError, epoch::reserve,
+    api::KubernetesTarget, apiserver, boundary::BackendError, epoch::reserve,
     verdict::coverage::qualified_resource,
 };
 

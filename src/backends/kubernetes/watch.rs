@@ -26,10 +26,7 @@ use super::{policies, stamp, targets};
 use crate::{
     api::KubernetesTarget,
     apiserver,
-    boundary::{
-        backend::{Change, ChangeCallback},
-        error::BackendError,
-    },
+    boundary::{BackendError, Change, ChangeCallback},
 };
 
 /// The retry interval for a failed watch. A missing permission may be granted at any time.

@@ -16,10 +16,9 @@ use super::canary::{Flaw, MemoryCanary};
 use crate::{
     api::{BoundaryType, WriteBoundary},
     boundary::{
-        backend::{Backend, Backends, ExamineRequest, Observation},
-        error::BackendError,
-        fence::{Activation, Fence, Owner, admits, step},
+        Activation, Backend, BackendError, Backends, ExamineRequest, Fence, Observation, Owner, admits,
         proof::{Bypass, Examination, run},
+        step,
     },
     epoch::{Epoch, Holder},
 };

@@ -8,7 +8,7 @@ use futures::{FutureExt, future::BoxFuture};
 use crate::{
     api::{Contract, WritesPerEpoch},
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             ClaimForm, GuardScope, Profile,
             run::{Canary, RaceResult, Write, WriteResponse},

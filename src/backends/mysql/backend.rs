@@ -20,16 +20,9 @@ use super::{
 use crate::{
     api::{GuardMode, WriteBoundary},
     boundary::{
-        access::{ConnectionSource, Connector},
-        backend::{
-            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
-            forward_methods,
-        },
-        blocked,
-        error::BackendError,
-        fence::{Activation, Owner},
-        report::{ExamineError, Report},
-        sql_rules::POLL_PERIOD,
+        Activation, Backend, BackendError, ChangeCallback, ConnectionSource, Connector, ExamineError,
+        ExamineRequest, Observation, Owner, PollCallback, QueuedReport, Report, Urgency,
+        backend::forward_methods, blocked, sql_rules::POLL_PERIOD,
     },
     verdict::coverage::{GuardId, Permissions},
 };

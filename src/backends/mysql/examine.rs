@@ -24,9 +24,8 @@ use super::{
 use crate::{
     api::{GuardMode, LimitName, conditions::reason},
     boundary::{
-        backend::{ExamineRequest, MovedBy},
+        ExamineError, ExamineRequest, MovedBy, Report,
         proof::{Bypass, Examination, NamedLimit, ProbeResults},
-        report::{ExamineError, Report},
         sql_rules::{self, PROFILE},
     },
     util::text::and_more,

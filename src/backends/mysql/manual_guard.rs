@@ -16,7 +16,7 @@ use super::{
 use crate::{
     api::{GuardMode, MySqlBoundary},
     boundary::{
-        error::BackendError,
+        BackendError,
         manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
     },
     util::sql::render,

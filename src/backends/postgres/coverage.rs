@@ -7,7 +7,7 @@ use tokio_postgres::Row;
 
 use super::{connection::session::Session, database::Database, monitor::writable};
 use crate::{
-    boundary::{error::BackendError, report::ExamineError},
+    boundary::{BackendError, ExamineError},
     verdict::coverage::{GuardId, Permissions, Target, Writable},
 };
 

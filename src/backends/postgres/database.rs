@@ -18,13 +18,11 @@ use super::{
 };
 use crate::{
     boundary::{
-        access::{Connector, PerConnector},
-        backend::{ChangeCallback, PollCallback, Urgency},
-        error::BackendError,
+        BackendError, ChangeCallback, Connector, ExamineError, PollCallback, Urgency,
+        access::PerConnector,
         limiter::{ConnectionLimiter, Turn},
         proof::{OtherGuard, ProbeResults},
         recent::RecentReads,
-        report::ExamineError,
         sql_rules::POLL_PERIOD,
     },
     verdict::coverage::Permissions,

@@ -24,11 +24,9 @@ use super::{
 use crate::{
     api::{ConnectionSpec, GuardMode, RedisBoundary},
     boundary::{
-        access::{ConnectionSource, Connector},
-        backend::{Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, forward_methods},
-        error::BackendError,
-        fence::{Activation, Fence, Owner},
-        report::{ExamineError, KeepPartial, Report},
+        Activation, Backend, BackendError, ChangeCallback, ConnectionSource, Connector, ExamineError,
+        ExamineRequest, Fence, Observation, Owner, PollCallback, Report, backend::forward_methods,
+        report::KeepPartial,
     },
     epoch::{Epoch, Holder},
     util::text::shorten,

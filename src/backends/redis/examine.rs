@@ -25,10 +25,8 @@ use super::{
 use crate::{
     api::{Contract, GuardMode, LimitName, ObservedWriter, WritesPerEpoch},
     boundary::{
-        backend::ExamineRequest,
-        fence::{Fence, Owner},
+        ExamineRequest, Fence, Owner, Report,
         proof::{self, ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile},
-        report::Report,
     },
     util::text::{and_more, shorten},
 };

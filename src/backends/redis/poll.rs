@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     api::GuardMode,
-    boundary::backend::{Change, ChangeCallback, PollCallback},
+    boundary::{Change, ChangeCallback, PollCallback},
 };
 
 /// The bounds of the backoff between two attempts to connect.

@@ -7,10 +7,8 @@ use super::{
     role::{FenceRole, retry_on_conflict},
 };
 use crate::boundary::{
-    backend::{Backend, ChangeCallback, ExamineRequest, Handover, Observation, forward_methods},
-    error::BackendError,
-    fence::{Activation, Owner},
-    report::{ExamineError, Report},
+    Activation, Backend, BackendError, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation,
+    Owner, Report, backend::forward_methods,
 };
 
 impl Backend for AccountGuard {

@@ -32,7 +32,7 @@ use crate::{
         KubernetesState,
         api_servers::{OperatorIdentity, api_error},
     },
-    boundary::error::BackendError,
+    boundary::BackendError,
     epoch::Epoch,
     util::{digest::hex, random::random_bytes},
 };

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{pods, state::AccountFence};
 use crate::{
     api::FencedLock,
-    boundary::fence::Fence,
+    boundary::Fence,
     epoch::{
         Epoch, Holder,
         term::{LeaseView, Term},

@@ -10,7 +10,7 @@ use crate::{
     api::{LenientLease, conditions::reason},
     apiserver,
     backends::kubernetes::api_servers::api_error,
-    boundary::error::BackendError,
+    boundary::BackendError,
     epoch::{Holder, pod::PodView},
     util::text::shorten,
 };

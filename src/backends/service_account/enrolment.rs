@@ -7,7 +7,7 @@ use crate::{
     api::subject::{Subject, parse_service_account},
     apiserver,
     backends::kubernetes::api_servers::api_error,
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::digest::sha256,
 };
 

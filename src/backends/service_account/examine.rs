@@ -15,12 +15,12 @@ use super::{
 use crate::{
     api::{Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason},
     boundary::{
-        backend::ExamineRequest,
+        ExamineError, ExamineRequest, Report,
         proof::{
             ClaimForm, Examination, GuardScope, NamedLimit, Outcome, Probe, ProbeFailure, Profile,
             limit_detail,
         },
-        report::{ExamineError, KeepPartial, Report},
+        report::KeepPartial,
     },
 };
 

@@ -21,11 +21,7 @@ use super::{
 use crate::{
     api::{GuardMode, InFlight, LenientLease, conditions::reason},
     backends::kubernetes::api_servers::count_renewed_within,
-    boundary::{
-        backend::Handover,
-        error::BackendError,
-        fence::{Activation, Owner},
-    },
+    boundary::{Activation, BackendError, Handover, Owner},
 };
 
 /// The time allowed for connecting to the API servers, and again for their confirmation.

@@ -12,9 +12,8 @@ use crate::{
     api::{GuardMode, Refuse},
     apiserver::WATCH_SECONDS,
     boundary::{
-        backend::{Change, ChangeCallback},
+        BackendError, Change, ChangeCallback,
         change_detector::{ChangeDetector, Indicators},
-        error::BackendError,
     },
     epoch::Epoch,
 };

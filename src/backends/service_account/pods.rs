@@ -10,7 +10,7 @@ use super::{enrolment::Enrolment, state::FormerOwner};
 use crate::{
     apiserver,
     backends::kubernetes::api_servers::api_error,
-    boundary::error::BackendError,
+    boundary::BackendError,
     epoch::{
         pod::{PodView, RunState},
         recent::RecentOwner,

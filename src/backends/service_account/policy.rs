@@ -13,7 +13,7 @@ use super::enrolment::Enrolment;
 use crate::{
     api::GuardMode,
     backends::kubernetes::{api_servers::api_error, policies::first_difference},
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::digest::{hash, sha256},
 };
 

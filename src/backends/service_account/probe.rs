@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use super::enrolment::Enrolment;
 use crate::{
     backends::kubernetes::api_servers::{ApiServerClients, api_error},
-    boundary::{error::BackendError, proof::run::WriteResponse},
+    boundary::{BackendError, proof::run::WriteResponse},
 };
 
 /// The policy's name for the pod of a token that is bound to none.

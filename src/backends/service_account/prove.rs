@@ -18,7 +18,7 @@ use crate::{
     api::Refuse,
     backends::kubernetes::api_servers::ApiServerClients,
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{Outcome, Probe, ProbeFailure, ProbeResults, Refusal, run::WriteResponse, script::Expect},
     },
 };

@@ -8,7 +8,7 @@ use super::{
     enrolment::{self, Enrolment},
     role::{FenceRole, RoleError, retry_on_conflict},
 };
-use crate::boundary::error::BackendError;
+use crate::boundary::BackendError;
 
 /// Releases every fence whose WriteBoundary is gone or no longer enrolled, and counts the remaining ones.
 pub(crate) async fn release_orphans(

@@ -10,7 +10,7 @@ use kube::{
 };
 
 use super::{crash::AdmittedTerm, enrolment::Enrolment, state::AccountFence};
-use crate::{api::GROUP, backends::kubernetes::api_servers::api_error, boundary::error::BackendError};
+use crate::{api::GROUP, backends::kubernetes::api_servers::api_error, boundary::BackendError};
 
 const ANNOTATION: &str = "fencedlock.dev/fence";
 /// Separate from the fence, because earlier operators would take a new field there for an alteration.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     api::{GuardMode, InFlight, Refuse, ServiceAccountBoundary, WriteException},
-    boundary::fence::{Activation, Fence, Owner, step},
+    boundary::{Activation, Fence, Owner, step},
     epoch::{Epoch, Holder},
     util::digest::sha256,
 };

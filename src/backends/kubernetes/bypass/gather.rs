@@ -19,7 +19,7 @@ use crate::{
         policies, stamp,
         targets::{ResolvedTarget, has_crd, served},
     },
-    boundary::error::BackendError,
+    boundary::BackendError,
     epoch::Holder,
 };
 

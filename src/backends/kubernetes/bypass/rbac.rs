@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use crate::{
     api::subject::Subject,
     apiserver,
-    boundary::error::BackendError,
+    boundary::BackendError,
     verdict::rbac::{RbacPermission, allows},
 };
 

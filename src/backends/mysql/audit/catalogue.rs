@@ -13,9 +13,8 @@ use crate::{
         url,
     },
     boundary::{
-        access::ConnectionSource,
+        BackendError, ConnectionSource,
         catalogue::{Catalogue, Role, Table},
-        error::BackendError,
     },
 };
 

@@ -1,6 +1,6 @@
 //! The errors of this backend, and their effect on a proof.
 
-use crate::boundary::{error::BackendError, report::ExamineError};
+use crate::boundary::{BackendError, ExamineError};
 
 pub(crate) const UNKNOWN_SCHEMA: u16 = 1049;
 pub(crate) const DUPLICATE_ENTRY: u16 = 1062;

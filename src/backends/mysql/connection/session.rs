@@ -11,7 +11,7 @@ use super::{
     error::{DEADLOCK, Error, LOCK_WAIT_TIMEOUT, Result, TABLE_SKIPPED},
     quote::{LOGIN, literal},
 };
-use crate::boundary::error::BackendError;
+use crate::boundary::BackendError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Triggers keep the mode that they were created in. It is not strict, so a malformed claim is merely wrong.

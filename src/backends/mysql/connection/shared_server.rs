@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::boundary::{
-    error::BackendError, limiter::ConnectionLimiter, recent::RecentReads, sql_rules::POLL_TIMEOUT,
+    BackendError, limiter::ConnectionLimiter, recent::RecentReads, sql_rules::POLL_TIMEOUT,
 };
 
 /// A server, as reached with one namespace's credential.

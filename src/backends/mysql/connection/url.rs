@@ -9,7 +9,7 @@ use super::error::{Error, Result};
 use crate::{
     api::TlsMode,
     boundary::{
-        access::Connector,
+        Connector,
         resolve::{ChannelBinding, ServerAddress},
     },
 };

@@ -15,10 +15,7 @@ use crate::{
         quote::literal,
         session::Session,
     },
-    boundary::{
-        blocked,
-        fence::{Activation, Owner, step},
-    },
+    boundary::{Activation, Owner, blocked, step},
 };
 
 /// The statement that raises a fence. It waits for every transaction that the guard has admitted.

@@ -14,12 +14,8 @@ use crate::{
         url,
     },
     boundary::{
-        access::{Connector, PerConnector},
-        blocked::BlockedActivations,
-        change_detector::ChangeDetector,
-        error::BackendError,
-        sql_rules,
-        weak_map::WeakMap,
+        BackendError, Connector, access::PerConnector, blocked::BlockedActivations,
+        change_detector::ChangeDetector, sql_rules, weak_map::WeakMap,
     },
 };
 

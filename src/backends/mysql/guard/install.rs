@@ -21,10 +21,7 @@ use crate::{
         quote::{QualifiedName, identifier, list, literal},
         session::Session,
     },
-    boundary::{
-        error::BackendError,
-        fence::{Activation, Owner},
-    },
+    boundary::{Activation, BackendError, Owner},
 };
 
 /// How long an installation waits for that of another operator replica, in seconds.

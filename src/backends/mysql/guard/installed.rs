@@ -12,7 +12,7 @@ use crate::{
         quote::{QualifiedName, list, literal},
         session::{Listing, Row, Session},
     },
-    boundary::{fence::Fence, proof::OtherGuard},
+    boundary::{Fence, proof::OtherGuard},
     epoch::{Epoch, Holder},
     util::digest::hash,
 };

@@ -15,7 +15,7 @@ use crate::{
         quote::{list, literal},
         session::Session,
     },
-    boundary::{blocked, error::BackendError, fence::Activation, sql_rules},
+    boundary::{Activation, BackendError, blocked, sql_rules},
     epoch::Epoch,
 };
 

@@ -12,10 +12,7 @@ use crate::{
         guard::{blockers, context::Context, installed::Installed, observed},
     },
     boundary::{
-        backend::{Change, ChangeCallback, PollCallback},
-        change_detector::Indicators,
-        error::BackendError,
-        limiter::Turn,
+        BackendError, Change, ChangeCallback, PollCallback, change_detector::Indicators, limiter::Turn,
         sql_rules::POLL_TIMEOUT,
     },
     util::digest::hash,

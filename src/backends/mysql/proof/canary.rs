@@ -19,7 +19,7 @@ use crate::{
         },
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             Outcome, Probe, ProbeFailure, ProbeResults,
             run::{self, RaceResult, Write, WriteResponse, impl_canary},

@@ -16,9 +16,8 @@ use crate::{
         },
     },
     boundary::{
-        error::BackendError,
+        BackendError, ExamineError,
         proof::Bypass,
-        report::ExamineError,
         write_access::{self, IndirectWrite, RolePrivilege, WriteAccess},
     },
     util::sql::render,

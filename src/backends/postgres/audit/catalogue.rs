@@ -5,9 +5,8 @@ use tokio_postgres::Row;
 use crate::{
     backends::postgres::guard::names::SCHEMA,
     boundary::{
-        access::{ConnectionSource, Connector},
+        BackendError, ConnectionSource, Connector,
         catalogue::{Catalogue, Role, Table},
-        error::BackendError,
     },
 };
 

@@ -8,7 +8,7 @@ use crate::{
         connection::{catch, session::Session},
         guard::installed::InstalledGuard,
     },
-    boundary::{error::BackendError, proof::NamedLimit},
+    boundary::{BackendError, proof::NamedLimit},
     util::digest::hash,
 };
 

@@ -15,7 +15,7 @@ use crate::{
         },
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::NamedLimit,
         sql_rules,
         write_access::{IndirectWrite, WriteAccess},

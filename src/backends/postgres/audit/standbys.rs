@@ -4,7 +4,7 @@
 use crate::{
     api::LimitName,
     backends::postgres::connection::session::Session,
-    boundary::{error::BackendError, proof::NamedLimit},
+    boundary::{BackendError, proof::NamedLimit},
 };
 
 /// A replication client of the primary.

@@ -11,7 +11,7 @@ use crate::{
         guard::installed::InstalledGuard,
         monitor::snapshot::{Auditor, PolledBoundary},
     },
-    boundary::{error::BackendError, proof::Bypass},
+    boundary::{BackendError, proof::Bypass},
     verdict::statement::{self, Statement},
 };
 

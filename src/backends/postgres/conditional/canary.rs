@@ -16,7 +16,7 @@ use crate::{
     api::{ConditionalUpdate, Parameters},
     backends::postgres::connection::session::{Session, sql_error},
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             run::{RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Via},

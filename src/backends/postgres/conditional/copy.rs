@@ -14,7 +14,7 @@ use crate::{
         connection::session::{Session, sql_error},
         guard::{installed::InstalledGuard, names::ObjectNames, tables::GuardedTable},
     },
-    boundary::error::BackendError,
+    boundary::BackendError,
     verdict::statement::Statement,
 };
 

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     api::ConditionalUpdate,
     backends::postgres::connection::session::{Session, sql_error},
-    boundary::{error::BackendError, proof::script::Claim},
+    boundary::{BackendError, proof::script::Claim},
     verdict::statement::Statement,
 };
 

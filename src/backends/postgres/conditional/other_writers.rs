@@ -11,7 +11,7 @@ use crate::{
         guard::tables::GuardedTable,
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::Bypass,
         write_access::{IndirectWrite, RolePrivilege},
     },

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt};
 
 use postgres_protocol::escape::escape_identifier;
 
-use crate::boundary::error::BackendError;
+use crate::boundary::BackendError;
 
 /// The field path that prefixes error messages.
 const FIELD: &str = "spec.postgres.conditionalUpdate";

@@ -8,9 +8,8 @@ use crate::{
         guard::{installed::InstalledGuard, tables::GuardedTable},
     },
     boundary::{
-        error::BackendError,
+        BackendError, ExamineError,
         proof::{Outcome, Probe, ProbeFailure, ProbeResults},
-        report::ExamineError,
     },
     util::digest::hash,
     verdict::statement::{Comparison, Statement},

@@ -7,7 +7,7 @@ use tokio_postgres::SimpleQueryMessage;
 use super::session::{Session, sql_error};
 use crate::{
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{Outcome, ProbeFailure},
     },
     util::sql::render,

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{session::Session, settings::ConnectionConfig};
-use crate::boundary::{access::Connector, recent::RecentReads, report::ExamineError};
+use crate::boundary::{Connector, ExamineError, recent::RecentReads};
 
 /// How long a session stays open without work. It occupies a slot on the server, and blocks DROP DATABASE.
 const IDLE_TIME: Duration = Duration::from_secs(2);

@@ -18,7 +18,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::boundary::error::BackendError;
+use crate::boundary::BackendError;
 
 type Parameters<'a> = [&'a (dyn ToSql + Sync)];
 

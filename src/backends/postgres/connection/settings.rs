@@ -17,9 +17,7 @@ use super::{
 use crate::{
     api::TlsMode,
     boundary::{
-        access::Connector,
-        error::BackendError,
-        report::ExamineError,
+        BackendError, Connector, ExamineError,
         resolve::{ChannelBinding, ResolvedConnection, ServerAddress, TlsPaths},
     },
 };

@@ -16,7 +16,7 @@ use rustls::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::boundary::{
-    error::BackendError,
+    BackendError,
     resolve::{CaCertificates, ClientCertificate},
 };
 

@@ -17,7 +17,7 @@ use crate::{
         connection::session::{Session, sql_error},
         guard,
     },
-    boundary::{error::BackendError, fence::Activation},
+    boundary::{Activation, BackendError},
     epoch::{Epoch, Holder},
 };
 

@@ -20,7 +20,7 @@ use crate::{
         catch,
         session::{Reader, Session, sql_error},
     },
-    boundary::error::BackendError,
+    boundary::BackendError,
 };
 
 /// The lock timeout for the guard's own objects, and for removing a guard.

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::GuardMode,
-    boundary::{error::BackendError, fence::Fence},
+    boundary::{BackendError, Fence},
     epoch::{Epoch, Holder},
     verdict::evidence::BoundaryFindings,
 };

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     api::KeyFences,
     backends::postgres::connection::session::Session,
-    boundary::{error::BackendError, write_access::IndirectWrite},
+    boundary::{BackendError, write_access::IndirectWrite},
 };
 
 /// The number of fences that one transaction deletes. A take of one of them waits for its commit.

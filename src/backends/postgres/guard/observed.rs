@@ -7,7 +7,7 @@ use super::{tables::GuardedTable, template::GuardTemplate};
 use crate::{
     api::{GuardMode, ObservedWriter},
     backends::postgres::{connection::session::Session, guard},
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::text::shorten,
 };
 

@@ -10,7 +10,7 @@ use tokio_postgres::Row;
 use super::names::{SCHEMA, TRIGGER_PREFIX, fence_of};
 use crate::{
     backends::postgres::connection::session::Session,
-    boundary::{error::BackendError, proof::OtherGuard},
+    boundary::{BackendError, proof::OtherGuard},
 };
 
 /// The maximum number of guards read, which bounds the time spent on a large catalogue.

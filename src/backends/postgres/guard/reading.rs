@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     backends::postgres::connection::session::{Reader, sql_error},
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::sql::render,
 };
 

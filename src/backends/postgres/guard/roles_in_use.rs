@@ -7,7 +7,7 @@ use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTempla
 use crate::{
     api::{LimitName, PostgresBoundary},
     backends::postgres::connection::session::{Session, sql_error},
-    boundary::{error::BackendError, proof::NamedLimit},
+    boundary::{BackendError, proof::NamedLimit},
 };
 
 /// The result of a check.

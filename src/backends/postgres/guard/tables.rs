@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     backends::postgres::connection::session::{Reader, sql_error},
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::sql::render,
 };
 

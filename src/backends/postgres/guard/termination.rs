@@ -7,7 +7,7 @@ use super::{
     names::{ObjectNames, TAKE, TAKE_KEY},
 };
 use crate::{
-    api::PostgresBoundary, backends::postgres::connection::session::Session, boundary::error::BackendError,
+    api::PostgresBoundary, backends::postgres::connection::session::Session, boundary::BackendError,
 };
 
 /// Returns why a writer's session cannot be terminated, and the remedy.

@@ -12,7 +12,7 @@ use crate::{
             template::Epochs,
         },
     },
-    boundary::{backend::Observation, blocked, error::BackendError, fence::Activation},
+    boundary::{Activation, BackendError, Observation, blocked},
     epoch::{Epoch, Holder},
 };
 

@@ -13,7 +13,7 @@ use crate::{
         guard::{installed::InstalledGuard, keys, template::GuardTemplate},
         monitor::snapshot::{Auditor, PolledBoundary},
     },
-    boundary::{error::BackendError, proof::Bypass},
+    boundary::{BackendError, proof::Bypass},
 };
 
 /// The ways to write without a valid claim.

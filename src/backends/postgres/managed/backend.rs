@@ -21,15 +21,10 @@ use crate::{
         monitor::snapshot::PolledBoundary,
     },
     boundary::{
-        access::{ConnectionSource, Connector},
-        backend::{
-            Backend, ChangeCallback, ExamineRequest, Observation, PollCallback, QueuedReport, Urgency,
-            forward_methods,
-        },
+        Activation, Backend, BackendError, ChangeCallback, ConnectionSource, Connector, ExamineError,
+        ExamineRequest, Observation, Owner, PollCallback, QueuedReport, Report, Urgency,
+        backend::forward_methods,
         blocked::BlockedActivations,
-        error::BackendError,
-        fence::{Activation, Owner},
-        report::{ExamineError, Report},
         sql_rules::{self, POLL_PERIOD},
     },
 };

@@ -28,11 +28,8 @@ use crate::{
         proof::{canary, probes, takes},
     },
     boundary::{
-        backend::{ExamineRequest, MovedBy},
-        error::BackendError,
-        fence::Activation,
+        Activation, BackendError, ExamineError, ExamineRequest, MovedBy, Report,
         proof::{Examination, Outcome, Probe, ProbeResults},
-        report::{ExamineError, Report},
         sql_rules::{self, PROFILE},
     },
     epoch::{Epoch, EpochFloor},

@@ -16,7 +16,7 @@ use crate::{
             template::GuardTemplate,
         },
     },
-    boundary::error::BackendError,
+    boundary::BackendError,
     util::{digest::hash, sql::render},
 };
 

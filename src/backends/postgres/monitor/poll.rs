@@ -25,11 +25,8 @@ use crate::{
         session::{Session, is_transient},
     },
     boundary::{
-        access::Connector,
-        backend::{Change, ChangeCallback, PollCallback},
+        BackendError, Change, ChangeCallback, Connector, ExamineError, PollCallback,
         change_detector::{ChangeDetector, Indicators},
-        error::BackendError,
-        report::ExamineError,
         sql_rules::POLL_TIMEOUT,
     },
 };

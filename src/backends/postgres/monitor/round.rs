@@ -15,7 +15,7 @@ use crate::{
         connection::session::{Session, is_transient},
         guard::{self, installed::InstalledGuard},
     },
-    boundary::{error::BackendError, sql_rules::POLL_TIMEOUT},
+    boundary::{BackendError, sql_rules::POLL_TIMEOUT},
 };
 
 /// One round of checks. Apart from the server's risks, it reads everything after the markers, and uses no read of an

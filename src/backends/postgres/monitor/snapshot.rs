@@ -18,7 +18,7 @@ use crate::{
             termination,
         },
     },
-    boundary::{change_detector::Indicators, error::BackendError},
+    boundary::{BackendError, change_detector::Indicators},
     util::digest::hash,
 };
 

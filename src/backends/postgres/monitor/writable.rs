@@ -5,7 +5,7 @@ use tokio_postgres::Row;
 use super::snapshot::digest;
 use crate::{
     backends::postgres::{connection::session::Session, guard::names::SCHEMA},
-    boundary::error::BackendError,
+    boundary::BackendError,
 };
 
 /// Returns one row for each target, and a digest of the targets. The digest leaves out their guards, which report

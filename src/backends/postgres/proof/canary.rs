@@ -17,7 +17,7 @@ use crate::{
         },
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             Outcome, Probe, ProbeResults, Profile,
             run::{self, RaceResult, Write, WriteResponse, impl_canary},

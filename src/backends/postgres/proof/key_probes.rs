@@ -5,7 +5,7 @@ use super::canary::{PostgresCanary, ROW_KEY};
 use crate::{
     backends::postgres::{connection::catch, guard::names::SWEEP},
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{Outcome, Probe, ProbeFailure, ProbeResults, script::WriteKind},
     },
 };

@@ -13,7 +13,7 @@ use crate::{
         guard::{installed::InstalledGuard, tables::GuardedTable, template::GuardTemplate},
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{Outcome, Probe, ProbeFailure, ProbeResults},
     },
 };

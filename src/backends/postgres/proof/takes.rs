@@ -10,7 +10,7 @@ use crate::{
         },
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{Outcome, Probe, ProbeResults},
     },
 };

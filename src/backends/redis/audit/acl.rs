@@ -5,7 +5,7 @@
 
 use redis::Value;
 
-use crate::{boundary::error::BackendError, util::text::shorten};
+use crate::{boundary::BackendError, util::text::shorten};
 
 /// A command or subcommand that the server has.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use redis::RedisError;
 use thiserror::Error;
 
-use crate::boundary::{error::BackendError, report::ExamineError};
+use crate::boundary::{BackendError, ExamineError};
 
 /// The timeout for a server's reply.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);

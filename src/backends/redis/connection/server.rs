@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     backends::redis::template::SENTINEL_OPERATOR,
-    boundary::{access::Connector, resolve::ChannelBinding},
+    boundary::{Connector, resolve::ChannelBinding},
     util::digest,
 };
 

@@ -5,7 +5,7 @@ use redis::{Client, ClientTlsConfig, ConnectionAddr, ConnectionInfo, IntoConnect
 use crate::{
     api::TlsMode,
     boundary::{
-        error::BackendError,
+        BackendError,
         resolve::{ResolvedConnection, ServerAddress, TlsPaths},
     },
     util::digest,

@@ -11,7 +11,7 @@ use crate::{
         error::{Cause, RedisFailure},
         server::{RedisServer, RedisSession, args},
     },
-    boundary::access::ConnectionSource,
+    boundary::ConnectionSource,
 };
 
 /// Removes the users of a lock's owners and its fence from one server. Returns the removed users, and

@@ -18,7 +18,7 @@ use crate::{
         template::Template,
     },
     boundary::{
-        error::BackendError,
+        BackendError,
         proof::{
             run::{RaceResult, Write, WriteResponse, impl_canary},
             script::{Claim, Race, Via, WriteKind},

@@ -6,7 +6,7 @@ use crate::{
         kubernetes::{bypass::rbac, cluster_exemptions, rbac_watch::RbacCheck},
         service_account::{context::AccountGuard, enrolment::Enrolment},
     },
-    boundary::{error::BackendError, proof::Examination},
+    boundary::{BackendError, proof::Examination},
 };
 
 /// Adds the guard's bypasses and the account's limits to an examination.
