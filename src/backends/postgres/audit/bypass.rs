@@ -7,12 +7,11 @@ use tokio_postgres::{Row, types::Oid};
 use crate::{
     api::PostgresBoundary,
     backends::postgres::{
-        connection::session::{Session, is_transient},
+        Session,
+        connection::session::is_transient,
         guard::{
-            installed::InstalledGuard,
+            GuardTemplate, GuardedTable, InstalledGuard,
             names::{CHECK_KEY, CONDITION, SCHEMA, SWEEP, TAKE, TAKE_KEY},
-            tables::GuardedTable,
-            template::GuardTemplate,
         },
     },
     boundary::{

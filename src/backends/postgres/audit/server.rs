@@ -4,10 +4,7 @@ use tokio_postgres::Row;
 
 use super::standbys;
 use crate::{
-    backends::postgres::{
-        connection::{catch, session::Session},
-        guard::installed::InstalledGuard,
-    },
+    backends::postgres::{Session, connection::catch, guard::InstalledGuard},
     boundary::{BackendError, proof::NamedLimit},
     util::digest::hash,
 };

@@ -8,11 +8,8 @@ use super::bypass;
 use crate::{
     api::{LimitName, PostgresBoundary},
     backends::postgres::{
-        connection::session::Session,
-        guard::{
-            installed::{FenceRecord, InstalledGuard},
-            template::GuardTemplate,
-        },
+        Session,
+        guard::{FenceRecord, GuardTemplate, InstalledGuard},
     },
     boundary::{
         BackendError,

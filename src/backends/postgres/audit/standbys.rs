@@ -3,7 +3,7 @@
 
 use crate::{
     api::LimitName,
-    backends::postgres::connection::session::Session,
+    backends::postgres::Session,
     boundary::{BackendError, proof::NamedLimit},
 };
 

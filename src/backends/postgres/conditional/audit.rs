@@ -6,9 +6,9 @@ use super::{other_writers, table};
 use crate::{
     api::{ConditionalUpdate, WritesPerEpoch},
     backends::postgres::{
+        Session,
         audit::bypass::{self, DatabaseFacts},
-        connection::session::Session,
-        guard::installed::InstalledGuard,
+        guard::InstalledGuard,
         monitor::snapshot::{Auditor, PolledBoundary},
     },
     boundary::{BackendError, proof::Bypass},

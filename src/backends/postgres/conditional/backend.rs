@@ -15,16 +15,10 @@ use super::{
 use crate::{
     api::{ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary, WritesPerEpoch},
     backends::postgres::{
+        BoundaryRef, Database, Session,
         audit::{bypass, server},
-        connection::{session::Session, settings::ConnectionConfig},
-        database::Database,
-        guard::{
-            self,
-            layout::Layout,
-            names::{BoundaryRef, ObjectNames},
-            tables::GuardedTable,
-            template::GuardTemplate,
-        },
+        connection::settings::ConnectionConfig,
+        guard::{self, GuardTemplate, GuardedTable, layout::Layout, names::ObjectNames},
         monitor::snapshot::{Digests, PolledBoundary, digest},
     },
     boundary::{

@@ -14,7 +14,7 @@ use tokio_postgres::types::{Format, FromSql, IsNull, ToSql, Type, private::Bytes
 use super::{row::CanaryRow, table::FenceColumn};
 use crate::{
     api::{ConditionalUpdate, Parameters},
-    backends::postgres::connection::session::{Session, sql_error},
+    backends::postgres::{Session, sql_error},
     boundary::{
         BackendError,
         proof::{

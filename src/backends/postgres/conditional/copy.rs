@@ -11,8 +11,9 @@ use super::{
 use crate::{
     api::PostgresBoundary,
     backends::postgres::{
-        connection::session::{Session, sql_error},
-        guard::{installed::InstalledGuard, names::ObjectNames, tables::GuardedTable},
+        Session,
+        guard::{GuardedTable, InstalledGuard, names::ObjectNames},
+        sql_error,
     },
     boundary::BackendError,
     verdict::statement::Statement,

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     api::ConditionalUpdate,
-    backends::postgres::connection::session::{Session, sql_error},
+    backends::postgres::{Session, sql_error},
     boundary::{BackendError, proof::script::Claim},
     verdict::statement::Statement,
 };

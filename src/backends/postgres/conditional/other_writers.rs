@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use crate::{
     api::PostgresBoundary,
     backends::postgres::{
+        Session,
         audit::bypass::{privilege_query, role_privilege, role_query},
-        connection::session::Session,
-        guard::tables::GuardedTable,
+        guard::GuardedTable,
     },
     boundary::{
         BackendError,

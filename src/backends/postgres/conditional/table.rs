@@ -4,8 +4,8 @@
 use crate::{
     api::{ConditionalUpdate, WritesPerEpoch},
     backends::postgres::{
-        connection::session::Session,
-        guard::{installed::InstalledGuard, tables::GuardedTable},
+        Session,
+        guard::{GuardedTable, InstalledGuard},
     },
     boundary::{
         BackendError, ExamineError,

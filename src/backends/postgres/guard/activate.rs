@@ -13,10 +13,7 @@ use tokio_postgres::{IsolationLevel, Transaction, error::SqlState, types::Type};
 
 use super::names::{ObjectNames, SCHEMA};
 use crate::{
-    backends::postgres::{
-        connection::session::{Session, sql_error},
-        guard,
-    },
+    backends::postgres::{Session, guard, sql_error},
     boundary::{Activation, BackendError},
     epoch::{Epoch, Holder},
 };

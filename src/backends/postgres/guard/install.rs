@@ -16,9 +16,10 @@ use super::{
 };
 use crate::{
     api::GuardMode,
-    backends::postgres::connection::{
-        catch,
-        session::{Reader, Session, sql_error},
+    backends::postgres::{
+        Session,
+        connection::{catch, session::Reader},
+        sql_error,
     },
     boundary::BackendError,
 };

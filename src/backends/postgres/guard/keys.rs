@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     api::KeyFences,
-    backends::postgres::connection::session::Session,
+    backends::postgres::Session,
     boundary::{BackendError, write_access::IndirectWrite},
 };
 

@@ -6,7 +6,7 @@ use tokio_postgres::Row;
 use super::{tables::GuardedTable, template::GuardTemplate};
 use crate::{
     api::{GuardMode, ObservedWriter},
-    backends::postgres::{connection::session::Session, guard},
+    backends::postgres::{Session, guard},
     boundary::BackendError,
     util::text::shorten,
 };

@@ -9,7 +9,7 @@ use tokio_postgres::Row;
 
 use super::names::{SCHEMA, TRIGGER_PREFIX, fence_of};
 use crate::{
-    backends::postgres::connection::session::Session,
+    backends::postgres::Session,
     boundary::{BackendError, proof::OtherGuard},
 };
 

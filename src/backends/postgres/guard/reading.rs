@@ -12,7 +12,7 @@ use super::{
     template::{GuardTemplate, OPTIONAL_FUNCTIONS},
 };
 use crate::{
-    backends::postgres::connection::session::{Reader, sql_error},
+    backends::postgres::{connection::session::Reader, sql_error},
     boundary::BackendError,
     util::sql::render,
 };

@@ -6,7 +6,7 @@
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
 use crate::{
     api::{LimitName, PostgresBoundary},
-    backends::postgres::connection::session::{Session, sql_error},
+    backends::postgres::{Session, sql_error},
     boundary::{BackendError, proof::NamedLimit},
 };
 

@@ -13,7 +13,7 @@ use super::{
     template::GuardTemplate,
 };
 use crate::{
-    backends::postgres::connection::session::{Reader, sql_error},
+    backends::postgres::{connection::session::Reader, sql_error},
     boundary::BackendError,
     util::sql::render,
 };

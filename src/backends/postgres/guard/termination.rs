@@ -6,9 +6,7 @@ use super::{
     installed::FenceRecord,
     names::{ObjectNames, TAKE, TAKE_KEY},
 };
-use crate::{
-    api::PostgresBoundary, backends::postgres::connection::session::Session, boundary::BackendError,
-};
+use crate::{api::PostgresBoundary, backends::postgres::Session, boundary::BackendError};
 
 /// Returns why a writer's session cannot be terminated, and the remedy.
 pub(crate) async fn obstacle(

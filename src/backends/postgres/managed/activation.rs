@@ -4,12 +4,11 @@ use super::backend::{Postgres, install_error};
 use crate::{
     api::GuardMode,
     backends::postgres::{
+        Session,
         audit::bypass,
-        connection::session::Session,
         guard::{
-            self, activate,
+            self, Epochs, activate,
             install::{self, InstallError},
-            template::Epochs,
         },
     },
     boundary::{Activation, BackendError, Observation, blocked},

@@ -5,12 +5,12 @@ use futures::{FutureExt, future::BoxFuture};
 use crate::{
     api::PostgresBoundary,
     backends::postgres::{
+        Session,
         audit::{
             bypass::{self, DatabaseFacts},
             sharing::Sharing,
         },
-        connection::session::Session,
-        guard::{installed::InstalledGuard, keys, template::GuardTemplate},
+        guard::{GuardTemplate, InstalledGuard, keys},
         monitor::snapshot::{Auditor, PolledBoundary},
     },
     boundary::{BackendError, proof::Bypass},

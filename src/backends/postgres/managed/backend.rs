@@ -8,15 +8,14 @@ use super::audit::GuardAuditor;
 use crate::{
     api::{GuardMode, PostgresBoundary},
     backends::postgres::{
-        connection::session::Session,
-        database::Database,
+        BoundaryRef, Database, Session,
         guard::{
-            self,
+            self, Epochs, GuardTemplate,
             install::{self, InstallError},
             layout::Layout,
-            names::{BoundaryRef, ObjectNames},
+            names::ObjectNames,
             script::installation,
-            template::{Defects, Epochs, GuardTemplate},
+            template::Defects,
         },
         monitor::snapshot::PolledBoundary,
     },

@@ -11,21 +11,16 @@ use super::{
 use crate::{
     api::GuardMode,
     backends::postgres::{
+        Session,
         audit::{
             bypass, server,
             sharing::{self, Sharing},
         },
-        connection::{
-            session::{Session, sql_error},
-            settings::ConnectionConfig,
-        },
-        guard::{
-            self, activate, install, keys, observed, roles_in_use,
-            template::{Epochs, GuardTemplate},
-            termination,
-        },
+        connection::settings::ConnectionConfig,
+        guard::{self, Epochs, GuardTemplate, activate, install, keys, observed, roles_in_use, termination},
         monitor::snapshot::{Digests, digest},
         proof::{canary, probes, takes},
+        sql_error,
     },
     boundary::{
         Activation, BackendError, ExamineError, ExamineRequest, MovedBy, Report,

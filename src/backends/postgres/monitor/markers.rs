@@ -9,11 +9,10 @@ use tokio::time::{error::Elapsed, timeout};
 use crate::{
     api::GuardMode,
     backends::postgres::{
-        connection::session::Session,
+        Session,
         guard::{
-            installed::FenceRecord,
+            FenceRecord, GuardTemplate,
             names::{ROLE_SEQUENCES, SCHEMA},
-            template::GuardTemplate,
         },
     },
     boundary::BackendError,

@@ -20,9 +20,9 @@ use super::{
     snapshot::{Digests, PolledBoundary, Snapshot},
 };
 use crate::{
-    backends::postgres::connection::{
-        pool::Pool,
-        session::{Session, is_transient},
+    backends::postgres::{
+        Session,
+        connection::{pool::Pool, session::is_transient},
     },
     boundary::{
         BackendError, Change, ChangeCallback, Connector, ExamineError, PollCallback,

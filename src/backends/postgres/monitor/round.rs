@@ -8,12 +8,13 @@ use super::{
 };
 use crate::{
     backends::postgres::{
+        Session,
         audit::{
             bypass::DatabaseFacts,
             server::{self, Risks},
         },
-        connection::session::{Session, is_transient},
-        guard::{self, installed::InstalledGuard},
+        connection::session::is_transient,
+        guard::{self, InstalledGuard},
     },
     boundary::{BackendError, sql_rules::POLL_TIMEOUT},
 };

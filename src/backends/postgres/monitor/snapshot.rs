@@ -8,13 +8,13 @@ use super::markers::MarkerQuery;
 use crate::{
     api::{GuardMode, PostgresBoundary},
     backends::postgres::{
+        Session,
         audit::{bypass::DatabaseFacts, sharing},
-        connection::session::Session,
         guard::{
-            installed::{Declaration, InstalledGuard},
+            Declaration, GuardTemplate, InstalledGuard,
             names::{FUNCTIONS, OPTIONAL_RELATIONS, RELATIONS, ROLE_SEQUENCES, SCHEMA},
             roles_in_use::{self, RolesInUse},
-            template::{GuardTemplate, OPTIONAL_FUNCTIONS},
+            template::OPTIONAL_FUNCTIONS,
             termination,
         },
     },

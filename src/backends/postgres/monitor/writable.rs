@@ -4,7 +4,7 @@ use tokio_postgres::Row;
 
 use super::snapshot::digest;
 use crate::{
-    backends::postgres::{connection::session::Session, guard::names::SCHEMA},
+    backends::postgres::{Session, guard::names::SCHEMA},
     boundary::BackendError,
 };
 

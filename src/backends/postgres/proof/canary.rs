@@ -7,14 +7,10 @@ use postgres_protocol::escape::escape_literal;
 use super::takes;
 use crate::{
     backends::postgres::{
-        connection::{
-            catch::{self, CaughtError},
-            session::{Session, sql_error},
-        },
-        guard::{
-            names::SCHEMA,
-            template::{Epochs, GuardTemplate},
-        },
+        Session,
+        connection::catch::{self, CaughtError},
+        guard::{Epochs, GuardTemplate, names::SCHEMA},
+        sql_error,
     },
     boundary::{
         BackendError,

@@ -5,12 +5,10 @@ use postgres_protocol::escape::escape_identifier;
 
 use crate::{
     backends::postgres::{
+        Session,
         audit::sharing::Sharing,
-        connection::{
-            catch::{self, CaughtError, LOCK_TIMEOUT},
-            session::Session,
-        },
-        guard::{installed::InstalledGuard, tables::GuardedTable, template::GuardTemplate},
+        connection::catch::{self, CaughtError, LOCK_TIMEOUT},
+        guard::{GuardTemplate, GuardedTable, InstalledGuard},
     },
     boundary::{
         BackendError,

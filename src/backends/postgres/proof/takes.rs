@@ -3,10 +3,11 @@
 
 use crate::{
     backends::postgres::{
-        connection::{catch, session::Session},
+        Session,
+        connection::catch,
         guard::{
+            Epochs, GuardTemplate,
             names::{SCHEMA, TAKE, TAKE_KEY},
-            template::{Epochs, GuardTemplate},
         },
     },
     boundary::{
