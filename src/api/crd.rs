@@ -29,20 +29,33 @@ const BOUNDARIES: &str = "writeboundaries";
 
 /// `\S` alone uses ASCII classes in the API server's CEL and Unicode classes in the offline evaluator. This
 /// pattern behaves the same in both.
-const NOT_BLANK: &str = r"self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')";
-const MUST_NOT_BE_BLANK: &str = "must not be blank";
+const fn not_blank(plural: &'static str, at: &'static str) -> Rule {
+    let rule = r"self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')";
+    let message = "must not be blank";
+    Rule { plural, at, rule, message }
+}
+
 /// Matches the API server's name validation, which limits only the total length (`maxLength`). The offline
 /// evaluator's `format.dns1123Subdomain()` also limits each label.
-const DNS_SUBDOMAIN: &str =
-    r"self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')";
-const MUST_BE_SUBDOMAIN: &str = "must be a DNS subdomain: at most 253 of a-z, 0-9, '-' and '.', with a letter or digit at each end of each part";
+const fn dns_subdomain(plural: &'static str, at: &'static str) -> Rule {
+    let rule = r"self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')";
+    let message = "must be a DNS subdomain: at most 253 of a-z, 0-9, '-' and '.', with a letter or digit at each end of each part";
+    Rule { plural, at, rule, message }
+}
+
 /// Avoids `format.dns1123Label()`, which new CRDs can use only from Kubernetes 1.32 on.
-const DNS_LABEL: &str = "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')";
-const MUST_BE_LABEL: &str =
-    "must be a DNS label: at most 63 of a-z, 0-9 and '-', with a letter or digit at each end";
-const API_GROUP: &str =
-    r"self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')";
-const MUST_BE_API_GROUP: &str = "must be empty, for the core group, or a DNS subdomain";
+const fn dns_label(plural: &'static str, at: &'static str) -> Rule {
+    let rule = "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')";
+    let message = "must be a DNS label: at most 63 of a-z, 0-9 and '-', with a letter or digit at each end";
+    Rule { plural, at, rule, message }
+}
+
+const fn api_group(plural: &'static str, at: &'static str) -> Rule {
+    let rule = r"self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')";
+    let message = "must be empty, for the core group, or a DNS subdomain";
+    Rule { plural, at, rule, message }
+}
+
 const IMMUTABLE: &str = "self == oldSelf";
 
 /// The CEL validation rules of both CRDs.
@@ -97,39 +110,24 @@ pub const RULES: &[Rule] = &[
         message: "status.epoch must not jump by more than 2^40, except to spec.epochFloor + 1",
     },
     // --- FencedLock: the declaration
-    Rule { plural: LOCKS, at: "spec.purpose", rule: NOT_BLANK, message: MUST_NOT_BE_BLANK },
+    not_blank(LOCKS, "spec.purpose"),
     Rule {
         plural: LOCKS,
         at: "spec.coordinator",
         rule: "has(self.lease) != has(self.external)",
         message: "exactly one of lease and external must be set",
     },
-    Rule {
-        plural: LOCKS,
-        at: "spec.coordinator.lease.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
-    Rule {
-        plural: LOCKS,
-        at: "spec.coordinator.lease.podNamespace",
-        rule: DNS_LABEL,
-        message: MUST_BE_LABEL,
-    },
-    Rule {
-        plural: LOCKS,
-        at: "spec.coordinator.external.system",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    dns_subdomain(LOCKS, "spec.coordinator.lease.name"),
+    dns_label(LOCKS, "spec.coordinator.lease.podNamespace"),
+    not_blank(LOCKS, "spec.coordinator.external.system"),
     Rule {
         plural: LOCKS,
         at: "spec.coordinator.external",
         rule: "!has(self.key) || has(self.epochs)",
         message: "key requires epochs: Database, which keeps a fence per key",
     },
-    Rule { plural: LOCKS, at: "spec.writeBoundaries.[]", rule: DNS_SUBDOMAIN, message: MUST_BE_SUBDOMAIN },
-    Rule { plural: LOCKS, at: "spec.revoke.reason", rule: NOT_BLANK, message: MUST_NOT_BE_BLANK },
+    dns_subdomain(LOCKS, "spec.writeBoundaries.[]"),
+    not_blank(LOCKS, "spec.revoke.reason"),
     // --- WriteBoundary: which fields go together
     Rule {
         plural: BOUNDARIES,
@@ -210,12 +208,7 @@ pub const RULES: &[Rule] = &[
         rule: "!self.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self) >= duration('1m')",
         message: "must be at least 1m",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.harmlessWrites.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.harmlessWrites.[].reason"),
     Rule {
         plural: BOUNDARIES,
         at: "spec",
@@ -229,7 +222,7 @@ pub const RULES: &[Rule] = &[
         rule: IMMUTABLE,
         message: "lockRef is immutable: create another WriteBoundary",
     },
-    Rule { plural: BOUNDARIES, at: "spec.lockRef.name", rule: DNS_SUBDOMAIN, message: MUST_BE_SUBDOMAIN },
+    dns_subdomain(BOUNDARIES, "spec.lockRef.name"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.type",
@@ -251,30 +244,15 @@ pub const RULES: &[Rule] = &[
         message: "maxAge must not be shorter than interval (5m when absent): a proof would expire before it \
                   is repeated",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.riskAcceptance.acceptedBy",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.riskAcceptance.reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.riskAcceptance.acceptedBy"),
+    not_blank(BOUNDARIES, "spec.riskAcceptance.reason"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.riskAcceptance.expires",
         rule: "self < timestamp('9999-01-01T00:00:00Z')",
         message: "must be before the year 9999: a risk acceptance must expire",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.riskAcceptance.compensation",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.riskAcceptance.compensation"),
     // --- WriteBoundary: connection
     Rule {
         plural: BOUNDARIES,
@@ -328,24 +306,9 @@ pub const RULES: &[Rule] = &[
                (!has(self.databaseKey) || self.databaseKey != self.urlKey))",
         message: "urlKey must differ from userKey and databaseKey, whose values appear in messages",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.connection.secretName",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.connection.tls.caSecretKeyRef.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.connection.tls.clientSecretName",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
+    dns_subdomain(BOUNDARIES, "spec.connection.secretName"),
+    dns_subdomain(BOUNDARIES, "spec.connection.tls.caSecretKeyRef.name"),
+    dns_subdomain(BOUNDARIES, "spec.connection.tls.clientSecretName"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.connection.host",
@@ -388,12 +351,7 @@ pub const RULES: &[Rule] = &[
         rule: "!has(self.keyColumn) || self.name != '*'",
         message: "keyColumn must be absent with name: \"*\": list the table in an entry of its own",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.postgres.connection.secretKeyRef.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
+    dns_subdomain(BOUNDARIES, "spec.postgres.connection.secretKeyRef.name"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.postgres.connection.secretKeyRef.key",
@@ -413,30 +371,15 @@ pub const RULES: &[Rule] = &[
                && (!has(self.holder) || !(self.holder in [self.key, self.payload, self.epoch]))",
         message: "each parameter must have a different position",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.postgres.conditionalUpdate.statement",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.postgres.exemptRoles.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.postgres.conditionalUpdate.statement"),
+    not_blank(BOUNDARIES, "spec.postgres.exemptRoles.[].reason"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.postgres.exemptFunctions.[].function",
         rule: r"self.matches('^.+\\..+\\(.*\\)$')",
         message: "must have a schema and argument types, such as public.user_search(text)",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.postgres.exemptFunctions.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.postgres.exemptFunctions.[].reason"),
     // --- WriteBoundary: MySQL
     Rule {
         plural: BOUNDARIES,
@@ -461,18 +404,8 @@ pub const RULES: &[Rule] = &[
         rule: "self.name != '*'",
         message: "name: \"*\" requires sharedTables",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.mysql.connection.secretKeyRef.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.mysql.exemptUsers.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    dns_subdomain(BOUNDARIES, "spec.mysql.connection.secretKeyRef.name"),
+    not_blank(BOUNDARIES, "spec.mysql.exemptUsers.[].reason"),
     // --- WriteBoundary: Kubernetes
     Rule {
         plural: BOUNDARIES,
@@ -495,104 +428,44 @@ pub const RULES: &[Rule] = &[
         message: "must name a label that the targets carry: a selector that only excludes matches everything \
                   else in the namespace",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.targets.[].group",
-        rule: API_GROUP,
-        message: MUST_BE_API_GROUP,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.targets.[].resource",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.targets.[].names.[]",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.statusWriters.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    api_group(BOUNDARIES, "spec.kubernetes.targets.[].group"),
+    dns_subdomain(BOUNDARIES, "spec.kubernetes.targets.[].resource"),
+    not_blank(BOUNDARIES, "spec.kubernetes.targets.[].names.[]"),
+    not_blank(BOUNDARIES, "spec.kubernetes.statusWriters.[].reason"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.kubernetes.exemptSubjects.[]",
         rule: "has(self.user) != has(self.group)",
         message: "exactly one of user and group must be set",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.exemptSubjects.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.kubernetes.exemptions.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.kubernetes.exemptSubjects.[].reason"),
+    not_blank(BOUNDARIES, "spec.kubernetes.exemptions.[].reason"),
     // --- WriteBoundary: ServiceAccount
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.serviceAccount.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
+    dns_subdomain(BOUNDARIES, "spec.serviceAccount.name"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.serviceAccount.name",
         rule: IMMUTABLE,
         message: "name is immutable: create another WriteBoundary",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.serviceAccount.exceptions.[].group",
-        rule: API_GROUP,
-        message: MUST_BE_API_GROUP,
-    },
+    api_group(BOUNDARIES, "spec.serviceAccount.exceptions.[].group"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.serviceAccount.exceptions.[].resource",
         rule: "self.matches('^[a-z0-9][-a-z0-9]*(/[a-z0-9][-a-z0-9]*)?$')",
         message: "must be a lower-case resource or resource/subresource, without wildcards",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.serviceAccount.exceptions.[].namespace",
-        rule: DNS_LABEL,
-        message: MUST_BE_LABEL,
-    },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.serviceAccount.exceptions.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    dns_label(BOUNDARIES, "spec.serviceAccount.exceptions.[].namespace"),
+    not_blank(BOUNDARIES, "spec.serviceAccount.exceptions.[].reason"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.serviceAccount.exemptSubjects.[]",
         rule: "has(self.user) != has(self.group)",
         message: "exactly one of user and group must be set",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.serviceAccount.exemptSubjects.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.serviceAccount.exemptSubjects.[].reason"),
     // --- WriteBoundary: Redis
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.redis.connection.secretKeyRef.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
+    dns_subdomain(BOUNDARIES, "spec.redis.connection.secretKeyRef.name"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.redis.keys.[]",
@@ -606,14 +479,9 @@ pub const RULES: &[Rule] = &[
         message: "must begin with a literal prefix, and must not match the prefix fencedlock:, which is \
                   reserved for the fence",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.redis.exemptUsers.[].reason",
-        rule: NOT_BLANK,
-        message: MUST_NOT_BE_BLANK,
-    },
+    not_blank(BOUNDARIES, "spec.redis.exemptUsers.[].reason"),
     // --- WriteBoundary: external receivers
-    Rule { plural: BOUNDARIES, at: "spec.external.receiver", rule: NOT_BLANK, message: MUST_NOT_BE_BLANK },
+    not_blank(BOUNDARIES, "spec.external.receiver"),
     Rule {
         plural: BOUNDARIES,
         at: "spec.external.idempotencyKey.template",
@@ -627,12 +495,7 @@ pub const RULES: &[Rule] = &[
         message: "placeholders are {workItem}, {lock} and {namespace}; not the epoch, because a new owner \
                   that repeats the work would get a new key",
     },
-    Rule {
-        plural: BOUNDARIES,
-        at: "spec.external.ledger.connection.secretKeyRef.name",
-        rule: DNS_SUBDOMAIN,
-        message: MUST_BE_SUBDOMAIN,
-    },
+    dns_subdomain(BOUNDARIES, "spec.external.ledger.connection.secretKeyRef.name"),
 ];
 
 // The rules that PostgreSQL and MySQL have in common.
