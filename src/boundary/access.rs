@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 
 use super::{
-    error::BackendError,
+    error::{BackendError, refused},
     resolve::{ChannelBinding, ReferencedSecrets, ResolvedConnection, SPEC_FIELD, SecretData},
     weak_map::WeakMap,
 };
@@ -198,8 +198,4 @@ async fn read_secret(
             error => BackendError::Unreachable(format!("Secret {name:?} could not be read: {error}")),
         })?;
     Ok(SecretData { name: name.to_owned(), data: secret.data.unwrap_or_default() })
-}
-
-fn refused(text: impl Into<String>) -> BackendError {
-    BackendError::Refused(text.into())
 }

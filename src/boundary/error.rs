@@ -34,3 +34,7 @@ impl BackendError {
         }
     }
 }
+
+pub(crate) fn refused(text: impl Into<String>) -> BackendError {
+    BackendError::Refused(text.into())
+}

@@ -7,7 +7,10 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use k8s_openapi::ByteString;
 
-use super::{error::BackendError, public_roots};
+use super::{
+    error::{BackendError, refused},
+    public_roots,
+};
 use crate::api::{ConnectionSpec, ConnectionTls, TlsMode};
 
 /// The spec field of a [`ConnectionSpec`].
@@ -310,10 +313,6 @@ impl SecretData {
             source: format!("{CERTIFICATE_KEY} and {PRIVATE_KEY_KEY} of Secret {:?}", self.name),
         })
     }
-}
-
-fn refused(text: String) -> BackendError {
-    BackendError::Refused(text)
 }
 
 #[cfg(test)]

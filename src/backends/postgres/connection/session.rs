@@ -18,7 +18,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::boundary::BackendError;
+use crate::boundary::{BackendError, error::refused};
 
 type Parameters<'a> = [&'a (dyn ToSql + Sync)];
 
@@ -73,10 +73,6 @@ impl<'a> Reader<'a> {
         };
         self.client.query(&statement, parameters).await.map_err(|error| sql_error(&error))
     }
-}
-
-pub(super) fn refused(text: impl Into<String>) -> BackendError {
-    BackendError::Refused(text.into())
 }
 
 /// The time that a dropped connection gets to close, both before and after its query is cancelled.

@@ -10,7 +10,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    session::{Session, error_chain, refused, sql_error},
+    session::{Session, error_chain, sql_error},
     tls::{Verification, tls_connector},
     url::{self, ConnectionUrl},
 };
@@ -18,6 +18,7 @@ use crate::{
     api::TlsMode,
     boundary::{
         BackendError, Connector, ExamineError,
+        error::refused,
         resolve::{ChannelBinding, ResolvedConnection, ServerAddress, TlsPaths},
     },
 };
