@@ -211,10 +211,10 @@ pub async fn run(canary: &mut (dyn Canary + '_), profile: &Profile, run_id: &str
 /// Executes the given steps like [`run`].
 pub(crate) async fn run_steps(canary: &mut (dyn Canary + '_), steps: &[Step], run_id: &str) -> ProbeResults {
     let mut answers = ProbeResults::default();
-    let mut content = CanaryContent::default();
+    let mut stored = None;
     for (number, step) in steps.iter().enumerate() {
         let marker = format!("{run_id}-{number}");
-        if let Err(error) = execute_step(canary, step, number == 0, &marker, &mut content, &mut answers).await
+        if let Err(error) = execute_step(canary, step, number == 0, &marker, &mut stored, &mut answers).await
         {
             let reason = format!("the canary could not be used: {error}");
             for probe in steps[number..].iter().filter_map(probe_of) {
@@ -234,35 +234,28 @@ fn probe_of(step: &Step) -> Option<Probe> {
     }
 }
 
-/// The canary's content as of the last read.
-#[derive(Default)]
-struct CanaryContent {
-    stored: Option<String>,
-}
-
+/// `stored` is the canary's content as of the last read.
 async fn execute_step(
     canary: &mut (dyn Canary + '_),
     step: &Step,
     is_first: bool,
     marker: &str,
-    content: &mut CanaryContent,
+    stored: &mut Option<String>,
     answers: &mut ProbeResults,
 ) -> Result<(), BackendError> {
     if is_first {
         canary.reset().await?;
-        content.stored = canary.stored().await?;
+        *stored = canary.stored().await?;
     }
     match step {
         Step::Activate(epoch, holder) => {
             let started = Instant::now();
             canary.activate(*epoch, *holder).await?;
             answers.activated(started.elapsed());
-            Ok(())
         }
         Step::Open(claim) => {
             canary.open(claim, marker).await?;
-            content.stored = canary.stored().await?;
-            Ok(())
+            *stored = canary.stored().await?;
         }
         Step::Write { probe, kind, claim, via, expect } => {
             let write = Write { kind: *kind, claim, via: *via, marker };
@@ -270,12 +263,10 @@ async fn execute_step(
             let answer = canary.write(write).await?;
             let took = started.elapsed();
             let after = canary.stored().await?;
-            let outcome =
-                evaluate_write(*expect, &write, &answer, content.stored.as_deref(), after.as_deref());
+            let outcome = evaluate_write(*expect, &write, &answer, stored.as_deref(), after.as_deref());
             record_refusal(answers, *probe, &outcome, answer, took);
             answers.add(*probe, outcome);
-            content.stored = after;
-            Ok(())
+            *stored = after;
         }
         Step::Race { old, next, race } => {
             let started = Instant::now();
@@ -283,10 +274,10 @@ async fn execute_step(
             let outcome = evaluate_race(&raced, *race);
             record_refusal(answers, Probe::RaceRefused, &outcome, raced.answer, started.elapsed());
             answers.add(Probe::RaceRefused, outcome);
-            content.stored = canary.stored().await?;
-            Ok(())
+            *stored = canary.stored().await?;
         }
     }
+    Ok(())
 }
 
 /// Records the message and duration of an expected refusal.
