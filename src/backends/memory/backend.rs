@@ -54,19 +54,10 @@ struct State {
 }
 
 /// A boundary in memory. Clones share one state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Memory {
     state: Arc<Mutex<State>>,
     behaviour: watch::Sender<Behaviour>,
-}
-
-impl Default for Memory {
-    fn default() -> Self {
-        Self {
-            state: Arc::new(Mutex::new(State::default())),
-            behaviour: watch::Sender::new(Behaviour::Honest),
-        }
-    }
 }
 
 impl Memory {

@@ -10,10 +10,11 @@ use crate::{
     boundary::{
         BackendError,
         proof::{
-            ClaimForm, GuardScope, Profile,
+            Profile,
             run::{Canary, RaceResult, Write, WriteResponse},
             script::{Claim, Race, Via, WriteKind},
         },
+        sql_rules,
     },
 };
 
@@ -88,14 +89,7 @@ impl MemoryCanary {
     }
 
     /// The profile of a managed guard: text claims that name epoch and holder, set on a connection.
-    pub const MANAGED: Profile = Profile {
-        contract: Contract::AfterActivation,
-        writes: WritesPerEpoch::Many,
-        claim: ClaimForm::Text,
-        names_holder: true,
-        judges: GuardScope::Everything,
-        stays_on_connection: true,
-    };
+    pub const MANAGED: Profile = sql_rules::PROFILE;
 
     fn has(&self, flaw: Flaw) -> bool {
         self.flaws.contains(&flaw)
