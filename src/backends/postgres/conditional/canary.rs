@@ -174,13 +174,8 @@ impl<'a> RowCanary<'a> {
         payload: String,
     ) -> Result<Execution, BackendError> {
         prepared.session.run(&format!("set local role {}", escape_identifier(self.writer))).await?;
-        let values = parameter_values(
-            &self.declared.parameters,
-            self.key,
-            claim,
-            payload,
-            prepared.statement.params().len(),
-        );
+        let count = prepared.statement.params().len();
+        let values = parameter_values(&self.declared.parameters, self.key, claim, Some(payload), count);
         let values: Vec<&(dyn ToSql + Sync)> =
             values.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
         match prepared.session.client.execute(&prepared.statement, &values).await {
@@ -422,7 +417,7 @@ pub(super) fn parameter_values(
     parameters: &Parameters,
     key: &str,
     claim: &Claim,
-    payload: String,
+    payload: Option<String>,
     count: usize,
 ) -> Vec<TextParameter> {
     let (epoch, holder) = match claim {
@@ -436,7 +431,7 @@ pub(super) fn parameter_values(
         }
     };
     set(parameters.key, Some(key.to_owned()));
-    set(parameters.payload, Some(payload));
+    set(parameters.payload, payload);
     set(parameters.epoch, epoch);
     if let Some(position) = parameters.holder {
         set(position, holder);

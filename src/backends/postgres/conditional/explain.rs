@@ -4,7 +4,7 @@ use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::types::ToSql;
 
 use super::{
-    canary::{PreparedSession, TextParameter, TextValue, parameter_values},
+    canary::{PreparedSession, TextValue, parameter_values},
     row::{CanaryRow, field_error},
 };
 use crate::{
@@ -23,22 +23,9 @@ pub(super) async fn check_plan(
 ) -> Result<(), BackendError> {
     let sql = format!("explain (verbose, costs off, format json) {}", declared.statement);
     let claim = Claim::Made { foreign: false, epoch: "1".into(), holder: "probe-a".into(), sequence: 1 };
+    let count = prepared.statement.params().len();
     // NULL fits any payload type, and nothing is written.
-    let values: Vec<_> = parameter_values(
-        &declared.parameters,
-        &row.key,
-        &claim,
-        String::new(),
-        prepared.statement.params().len(),
-    )
-    .into_iter()
-    .enumerate()
-    .map(
-        |(index, value)| {
-            if index + 1 == usize::from(declared.parameters.payload) { TextParameter(None) } else { value }
-        },
-    )
-    .collect();
+    let values = parameter_values(&declared.parameters, &row.key, &claim, None, count);
     let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
     prepared.session.run(&format!("begin; set local role {}", escape_identifier(writer))).await?;
     let result = prepared.session.client.query_one(&sql, &values).await;
