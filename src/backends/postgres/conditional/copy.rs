@@ -5,7 +5,7 @@ use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
     canary::TextParameter,
-    row::{CanaryRow, field_error},
+    row::{CanaryRow, field_error, qualified},
     table::FenceColumn,
 };
 use crate::{
@@ -59,11 +59,7 @@ pub(super) async fn create(
         escape_identifier(writer)
     ));
     for table in &roots {
-        let copy = format!(
-            "{}.{}",
-            escape_identifier(&schema),
-            escape_identifier(&spec.tables[table.spec_index].name)
-        );
+        let copy = qualified(&schema, &spec.tables[table.spec_index].name);
         sql.push(format!("create table {copy} (like {} including all)", table.name));
         sql.extend(sequences(session, table, &schema, &copy, writer).await?);
         sql.extend(grants(session, table, &copy, writer).await?);
@@ -126,11 +122,7 @@ async fn sequences(
     let rows = session.query(sql, &[&table.oid]).await?;
     let create_sequence = |row: &tokio_postgres::Row| {
         let column: String = row.get("name");
-        let sequence = format!(
-            "{}.{}",
-            escape_identifier(schema),
-            escape_identifier(&format!("{}_{column}", table.oid))
-        );
+        let sequence = qualified(schema, &format!("{}_{column}", table.oid));
         let column = escape_identifier(&column);
         format!(
             "create sequence {sequence}; grant usage on sequence {sequence} to {}; alter table {copy} \

@@ -5,7 +5,7 @@ use tokio_postgres::types::ToSql;
 
 use super::{
     canary::{PreparedSession, TextValue, parameter_values},
-    row::{CanaryRow, field_error},
+    row::{CanaryRow, field_error, qualified},
 };
 use crate::{
     api::ConditionalUpdate,
@@ -140,11 +140,7 @@ pub(super) async fn check_column_names(
     statement: &Statement,
 ) -> Result<(), BackendError> {
     let names: Vec<&str> = statement.column_names.iter().map(String::as_str).collect();
-    let tables: Vec<String> = row
-        .tables
-        .iter()
-        .map(|(schema, name)| format!("{}.{}", escape_identifier(schema), escape_identifier(name)))
-        .collect();
+    let tables: Vec<String> = row.tables.iter().map(|(schema, name)| qualified(schema, name)).collect();
     let sql = include_str!("queries/unknown_column.sql");
     match session.query_opt(sql, &[&names, &tables]).await? {
         Some(row) => Err(field_error(format_args!(

@@ -13,6 +13,11 @@ pub(super) fn field_error(text: impl fmt::Display) -> BackendError {
     BackendError::Refused(format!("{FIELD}{text}"))
 }
 
+/// A name with its schema, as it is written in SQL.
+pub(super) fn qualified(schema: &str, name: &str) -> String {
+    format!("{}.{}", escape_identifier(schema), escape_identifier(name))
+}
+
 /// The canary row, and the tables that the statement may access.
 #[derive(Debug)]
 pub(super) struct CanaryRow {
@@ -29,7 +34,7 @@ impl CanaryRow {
     /// The table, as it is written in SQL.
     pub(crate) fn quoted_table(&self) -> String {
         let (schema, name) = &self.tables[self.table];
-        format!("{}.{}", escape_identifier(schema), escape_identifier(name))
+        qualified(schema, name)
     }
 
     pub(super) fn schemas(&self) -> Vec<String> {
