@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use tokio_postgres::Row;
+
 use crate::{
     api::PostgresBoundary,
     backends::postgres::{
@@ -51,8 +53,11 @@ pub(super) async fn read(
     let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     paths.others = other_roles(session, &oids, &spec.writer_roles).await?;
     let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
-    paths.indirect_writes = views(session, &oids, &spec.writer_roles, &exempt).await?;
-    paths.indirect_writes.extend(cascades(session, &oids, &spec.writer_roles, &exempt).await?);
+    let sql = role_query(include_str!("queries/views.sql"));
+    paths.indirect_writes = views(&session.prepared(&sql, &[&oids, &spec.writer_roles, &exempt]).await?);
+    let sql = role_query(include_str!("queries/cascades.sql"));
+    let rows = session.prepared(&sql, &[&oids, &spec.writer_roles, &exempt]).await?;
+    paths.indirect_writes.extend(cascades(&rows));
     Ok(paths)
 }
 
@@ -111,15 +116,8 @@ async fn other_roles(
 }
 
 /// Views and rules that write to the tables with their owner's privileges.
-async fn views(
-    session: &Session,
-    tables: &[u32],
-    writers: &[String],
-    exempt: &[&str],
-) -> Result<Vec<IndirectWrite>, BackendError> {
-    let sql = role_query(include_str!("queries/views.sql"));
-    let rows = session.prepared(&sql, &[&tables, &writers, &exempt]).await?;
-    Ok(first_per_object(rows.iter().map(|row| {
+fn views(rows: &[Row]) -> Vec<IndirectWrite> {
+    first_per_object(rows.iter().map(|row| {
         let view: String = row.get("view");
         let role: String = row.get("role");
         let by_writer: bool = row.get("by_writer");
@@ -128,20 +126,13 @@ async fn views(
              REVOKE that privilege, or drop the view"
         );
         (view, IndirectWrite { text, runs_as: None, by_writer })
-    })))
+    }))
 }
 
 /// Foreign keys that delete or change rows of the tables when a referenced row changes: they run as the
 /// owner, without the statement.
-async fn cascades(
-    session: &Session,
-    tables: &[u32],
-    writers: &[String],
-    exempt: &[&str],
-) -> Result<Vec<IndirectWrite>, BackendError> {
-    let sql = role_query(include_str!("queries/cascades.sql"));
-    let rows = session.prepared(&sql, &[&tables, &writers, &exempt]).await?;
-    Ok(first_per_object(rows.iter().map(|row| {
+fn cascades(rows: &[Row]) -> Vec<IndirectWrite> {
+    first_per_object(rows.iter().map(|row| {
         let key: String = row.get("key");
         let parent: String = row.get("parent");
         let role: String = row.get("role");
@@ -151,7 +142,7 @@ async fn cascades(
              NO ACTION, or REVOKE the privilege"
         );
         (key, IndirectWrite { text, runs_as: None, by_writer })
-    })))
+    }))
 }
 
 /// Keeps only the first finding for each object.
