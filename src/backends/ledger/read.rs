@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio_postgres::types::ToSql;
 
 use crate::{
-    backends::postgres::{Session, sql_error},
+    backends::postgres::Session,
     boundary::{BackendError, ConnectionSource, Connector},
     ledger::{LedgerLocation, client::Effect},
 };
@@ -201,12 +201,8 @@ impl Reader {
         reason: &str,
     ) -> Result<(), BackendError> {
         let sql = format!("select {}($1, $2, $3, $4, $5)::text", self.location.function("settle"));
-        let result = self
-            .session
-            .client
-            .query_one(&sql, &[&work_item, &attempt, &effect.as_str(), &settled_by, &reason])
-            .await;
-        result.map(|_| ()).map_err(|error| sql_error(&error))
+        self.session.query_one(&sql, &[&work_item, &attempt, &effect.as_str(), &settled_by, &reason]).await?;
+        Ok(())
     }
 }
 

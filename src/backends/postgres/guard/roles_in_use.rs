@@ -6,7 +6,7 @@
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
 use crate::{
     api::{LimitName, PostgresBoundary},
-    backends::postgres::{Session, sql_error},
+    backends::postgres::Session,
     boundary::{BackendError, proof::NamedLimit},
 };
 
@@ -72,10 +72,5 @@ async fn store(
     role: Option<&str>,
 ) -> Result<(), BackendError> {
     let sql = include_str!("../queries/store_role.sql");
-    session
-        .client
-        .execute(sql, &[&template.names.object(sequence), &role])
-        .await
-        .map_err(|error| sql_error(&error))?;
-    Ok(())
+    session.query(sql, &[&template.names.object(sequence), &role]).await.map(drop)
 }
