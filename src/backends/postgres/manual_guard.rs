@@ -17,20 +17,12 @@ pub(crate) struct PostgresManualGuard;
 
 impl ManualGuard for PostgresManualGuard {
     fn setup_script(&self, request: &SetupRequest<'_>) -> Result<String, String> {
-        let SetupRequest {
-            namespace,
-            boundary,
-            spec,
-            operator,
-            is_external_lock,
-            has_database_epochs,
-            worker_role,
-        } = *request;
+        let SetupRequest { namespace, boundary, spec, operator, worker_role, .. } = *request;
         let postgres = spec.postgres.as_ref().ok_or("spec.postgres is required")?;
         let mode = spec.mode.unwrap_or(GuardMode::Observe);
         let reference =
             BoundaryRef { namespace, boundary, lock: &spec.lock_ref.name, uid: "", generation: 0 };
-        let epochs = match (has_database_epochs, is_external_lock) {
+        let epochs = match (request.has_database_epochs, request.is_external_lock) {
             (true, _) => Epochs::Database,
             (false, true) => Epochs::Tokens,
             (false, false) => Epochs::Operator,
