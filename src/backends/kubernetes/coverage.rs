@@ -12,6 +12,7 @@ use super::{
     api_servers::api_error,
     backend::KubernetesState,
     bypass::{
+        evaluate::is_named,
         gather::pod_service_account,
         rbac::{self, Rbac},
     },
@@ -127,12 +128,7 @@ fn possible_owners(
             RbacPermission { verbs: &["update", "patch"], group, resource, namespace: Some(namespace), name };
         rbac.subjects_with(&access).map(|(subject, _)| subject.clone()).collect()
     };
-    let is_exempt = |subject: &Subject| match subject {
-        Subject::User(user) => spec.exempt_subjects.iter().any(|exempt| exempt.user.as_ref() == Some(user)),
-        Subject::Group(group) => {
-            spec.exempt_subjects.iter().any(|exempt| exempt.group.as_ref() == Some(group))
-        }
-    };
+    let is_exempt = |subject: &Subject| spec.exempt_subjects.iter().any(|exempt| is_named(exempt, subject));
     let target_writers: BTreeSet<_> =
         spec.targets.iter().flat_map(|target| writers_of(&target.group, &target.resource, None)).collect();
     let mut accounts = Vec::new();

@@ -173,11 +173,7 @@ pub(super) async fn follow(
         }
     };
     let target_watches = join_all(
-        boundary
-            .targets
-            .iter()
-            .enumerate()
-            .map(|(index, _)| watch_with_retries(&boundary, index, &failures, &on_change)),
+        (0..boundary.targets.len()).map(|index| watch_with_retries(&boundary, index, &failures, &on_change)),
     );
     futures::join!(namespace_watch, target_watches);
 }

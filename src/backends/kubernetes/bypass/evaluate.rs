@@ -168,7 +168,7 @@ fn notes(rbac: &Rbac, exempted: &[String], cluster_wide: &[String]) -> Vec<Strin
     notes
 }
 
-fn is_named(exemption: &SubjectExemption, subject: &Subject) -> bool {
+pub(crate) fn is_named(exemption: &SubjectExemption, subject: &Subject) -> bool {
     match subject {
         Subject::User(name) => exemption.user.as_ref() == Some(name),
         Subject::Group(name) => exemption.group.as_ref() == Some(name),
