@@ -1,12 +1,9 @@
 //! Matches containers against the system definitions to detect their locks. Start with [`catalog()`].
 
 use std::{
-    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     sync::LazyLock,
 };
-
-use serde_json::Value;
 
 use super::{
     controller::KnownController,
@@ -14,7 +11,7 @@ use super::{
         ChartContainer, IdentitySource, LockEntry, MatchCondition, ResolvedName, System, SystemLock,
     },
     name_templates::NameTemplates,
-    signs::{SignId, SignIndex, SignMatcher, SignSet, SignSources},
+    signs::{SignId, SignIndex, SignMatcher, SignSources},
     source_pattern::SourcePattern,
 };
 use crate::{api::TokenKind, util::text::without_password};
@@ -89,7 +86,7 @@ struct CatalogEntry {
 /// The index of all system definitions.
 #[derive(Debug, Default)]
 pub(crate) struct SystemCatalog {
-    signs: SignIndex,
+    pub(crate) signs: SignIndex,
     entries: Vec<CatalogEntry>,
     /// For each sign, the indexes of the entries whose `when` conditions use it.
     by_sign: Vec<Vec<usize>>,
@@ -206,36 +203,6 @@ impl SystemCatalog {
     /// Returns the known controllers that use one of `images`, or a Lease of this name.
     pub(crate) fn controllers(&self, images: &[String], lease: Option<&str>) -> Vec<&KnownController> {
         self.controllers.iter().filter(|controller| controller.matches(images, lease)).collect()
-    }
-
-    /// Finds the signs in a container's untagged image name, command line and environment variables.
-    pub(crate) fn scan_container<'a>(
-        &self,
-        image: &str,
-        arguments: &[Cow<'_, str>],
-        variables: impl Iterator<Item = (&'a str, Option<Cow<'a, str>>)>,
-    ) -> SignSet {
-        self.signs.scan_container(image, arguments, variables)
-    }
-
-    /// Whether a file in a ConfigMap may contain a setting that a definition uses.
-    pub(crate) fn may_contain_setting(&self, text: &str) -> bool {
-        self.signs.may_contain_setting(text)
-    }
-
-    /// Records the signs that match a setting from a ConfigMap or from a file in it.
-    pub(crate) fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
-        self.signs.scan_setting(key, value, signs);
-    }
-
-    /// Finds the signs in an object outside its containers. `kind` has the format `group/Kind`.
-    pub(crate) fn scan_object(&self, kind: &str, value: &Value) -> SignSet {
-        self.signs.scan_object(kind, value)
-    }
-
-    /// Whether a definition matches on this object kind.
-    pub(crate) fn has_kind(&self, kind: &str) -> bool {
-        self.signs.has_kind(kind)
     }
 
     /// Matches a container's signs against the definitions.

@@ -14,7 +14,7 @@ pub(super) type SignId = u16;
 
 /// All signs, indexed by the part of a manifest in which they occur.
 #[derive(Debug, Default)]
-pub(super) struct SignIndex {
+pub(crate) struct SignIndex {
     images: HashMap<String, SignId>,
     /// For each executable, the argument sequences to match after it.
     commands: HashMap<String, Vec<(Vec<String>, SignId)>>,
@@ -167,7 +167,7 @@ impl SignIndex {
     }
 
     /// Finds the signs in a container's untagged image name, command line and environment variables.
-    pub(super) fn scan_container<'a>(
+    pub(crate) fn scan_container<'a>(
         &self,
         image: &str,
         arguments: &[Cow<'_, str>],
@@ -236,19 +236,19 @@ impl SignIndex {
     }
 
     /// Whether a file may contain a setting that a definition uses.
-    pub(super) fn may_contain_setting(&self, text: &str) -> bool {
+    pub(crate) fn may_contain_setting(&self, text: &str) -> bool {
         text.contains(['\n', ':', '=']) && self.words.as_ref().is_none_or(|words| words.is_match(text))
     }
 
     /// Records the signs that match a setting from a ConfigMap or from a file in it.
-    pub(super) fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
+    pub(crate) fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
         for sign in [self.variables.get(key), self.keys.get(&normalize_key(key))].into_iter().flatten() {
             signs.add(*sign, value);
         }
     }
 
     /// Finds the signs in an object's kind and annotations and, if a definition uses the kind, in its `spec`.
-    pub(super) fn scan_object(&self, kind: &str, value: &Value) -> SignSet {
+    pub(crate) fn scan_object(&self, kind: &str, value: &Value) -> SignSet {
         let mut signs = SignSet::default();
         for pointer in ["/metadata/annotations", "/spec/template/metadata/annotations"] {
             for (name, value) in value.pointer(pointer).and_then(Value::as_object).into_iter().flatten() {
@@ -267,7 +267,7 @@ impl SignIndex {
     }
 
     /// Whether a definition matches on this object kind, with or without a pod template.
-    pub(super) fn has_kind(&self, kind: &str) -> bool {
+    pub(crate) fn has_kind(&self, kind: &str) -> bool {
         self.kinds.contains_key(kind)
     }
 }

@@ -55,10 +55,10 @@ pub(super) fn parse(value: &Value, id: &ObjectId) -> Config {
             settings.extend(settings::from_entry(name, Some(value), || {
                 format!("ConfigMap {}, key {key}", id.name)
             }));
-            catalog().scan_setting(name, value, &mut signs);
+            catalog().signs.scan_setting(name, value, &mut signs);
         };
         record(key, text);
-        if mentions_elections(text) || catalog().may_contain_setting(text) {
+        if mentions_elections(text) || catalog().signs.may_contain_setting(text) {
             systems::for_each_entry(text, &mut record);
         }
     }

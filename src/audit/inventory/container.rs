@@ -152,7 +152,7 @@ pub(super) fn parse_container(value: &Value, is_init: bool, pod: &PodContext<'_>
     }
     settings.shrink_to_fit();
     let image = image_repository(text("/image"));
-    let signs = catalog().scan_container(image, &arguments, resolved_variables.into_iter());
+    let signs = catalog().signs.scan_container(image, &arguments, resolved_variables.into_iter());
     let runs_to_completion = !pod.is_long_running || is_init && text("/restartPolicy") != "Always";
     let backend = (!signs.is_empty()).then(|| {
         let hosts = variables.iter().filter_map(|(name, value)| relation::database_host(name, value));

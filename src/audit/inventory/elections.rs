@@ -189,7 +189,7 @@ fn resolve_container<'a>(
     let referred = container.config_variables.iter().filter_map(|(name, reference)| {
         Some((name.as_str(), Some(configs.value(namespace, reference)?.into())))
     });
-    let referred = catalog().scan_container("", &[], referred);
+    let referred = catalog().signs.scan_container("", &[], referred);
     let config_signs = |is_read: bool| {
         let of_kind = container.configs.iter().filter(move |(_, read)| **read == is_read);
         of_kind.filter_map(|(name, _)| configs.signs(namespace, name)).collect::<Vec<_>>()

@@ -127,7 +127,7 @@ impl Release {
                 container.settings.extend(settings::from_entry(key, Some(value), || format!("value {key}")));
                 // Charts nest an application's own settings under a key of their choice.
                 for start in key.match_indices('.').map(|(dot, _)| dot + 1).chain([0]) {
-                    catalog().scan_setting(&key[start..], value, &mut container.signs);
+                    catalog().signs.scan_setting(&key[start..], value, &mut container.signs);
                 }
             });
             Some(InventoryFact::Workload(Workload {

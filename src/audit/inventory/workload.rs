@@ -122,7 +122,7 @@ pub(super) fn parse(
     let template = pod_spec_pointer(value, &id.kind);
     let kind = format!("{}/{}", api_version.split_once('/').map_or("", |(group, _)| group), id.kind);
     let is_claim = kind == "/PersistentVolumeClaim";
-    let is_known = catalog().has_kind(&kind);
+    let is_known = catalog().signs.has_kind(&kind);
     let relation = relation::parse(value, &kind).map(Box::new);
     if template.is_none()
         && !is_claim
@@ -196,7 +196,7 @@ pub(super) fn parse(
             written: claims.filter_map(|claim| Some(claim.get("claimName")?.as_str()?.to_owned())).collect(),
             is_read_write_once,
         },
-        signs: catalog().scan_object(&kind, value),
+        signs: catalog().signs.scan_object(&kind, value),
         containers,
         is_stopped: value["spec"]["replicas"] == 0,
         relation,
