@@ -8,7 +8,7 @@ use std::{
 use super::{
     controller::KnownController,
     definition::{
-        ChartContainer, IdentitySource, LockEntry, MatchCondition, ResolvedName, System, SystemLock,
+        ChartContainer, IdentitySource, LockEntry, ResolvedName, SingleInstanceEntry, System, SystemLock,
     },
     name_templates::NameTemplates,
     signs::{SignId, SignIndex, SignMatcher, SignSources},
@@ -124,70 +124,43 @@ pub(crate) fn unknown_effects(images: &[String], lease: Option<&str>) -> Option<
 }
 
 impl SystemCatalog {
-    fn new(mut systems: Vec<System>) -> Self {
-        let controllers =
-            systems.iter_mut().flat_map(|system| std::mem::take(&mut system.controllers)).collect();
-        let mut signs = SignIndex::default();
-        let mut entries = Vec::new();
-        let mut keys = BTreeSet::new();
-        let mut all_charts = BTreeMap::new();
-        let mut all_source = Vec::new();
-        for System { name: system, locks, alone, never, poolers, charts, source, .. } in systems {
-            all_charts.extend(charts);
-            all_source.extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
-            let mut add = |when: &[MatchCondition],
-                           unless: &[MatchCondition],
-                           kind: EntryKind,
-                           signs: &mut SignIndex| {
-                keys.extend(when.iter().chain(unless).filter_map(|line| line.config.clone()));
-                let lines = |all: &[MatchCondition], signs: &mut SignIndex| {
-                    all.iter().map(|line| signs.line(line)).collect()
-                };
-                entries.push(CatalogEntry {
-                    system: system.clone(),
-                    when: lines(when, signs),
-                    unless: lines(unless, signs),
-                    kind,
-                });
-            };
+    fn new(systems: Vec<System>) -> Self {
+        let mut all = Self::default();
+        let mut keys = BTreeSet::<String>::new();
+        for System { name: system, locks, alone, never, poolers, controllers, charts, source, .. } in systems
+        {
+            all.controllers.extend(controllers);
+            all.charts.extend(charts);
+            all.source.extend(source.into_iter().map(|pattern| (system.clone(), pattern)));
+            let mut entries =
+                vec![(never, Vec::new(), EntryKind::Never), (poolers, Vec::new(), EntryKind::Pooler)];
             for entry in locks {
-                let mut named = |texts: &Option<NameTemplates>| {
-                    let texts = texts.as_ref().map_or(&[][..], NameTemplates::all);
-                    texts.iter().map(|text| parse_template(text, &mut signs)).collect::<Vec<_>>()
-                };
-                let name = named(&entry.name);
-                let namespace = named(&entry.namespace);
-                let when = entry.when.clone();
-                let unless = entry.unless.clone();
-                add(
-                    &when,
-                    &unless,
-                    EntryKind::Lock(Box::new(LockDefinition { entry, name, namespace })),
-                    &mut signs,
-                );
+                let [name, namespace] = [&entry.name, &entry.namespace].map(|texts| {
+                    let texts = texts.iter().flat_map(NameTemplates::all);
+                    texts.map(|text| parse_template(text, &mut all.signs)).collect::<Vec<_>>()
+                });
+                let (when, unless) = (entry.when.clone(), entry.unless.clone());
+                let kind = EntryKind::Lock(Box::new(LockDefinition { entry, name, namespace }));
+                entries.push((when, unless, kind));
             }
-            for entry in alone {
-                add(
-                    &entry.when,
-                    &entry.unless,
-                    EntryKind::SingleInstance { why: entry.why, fix: entry.fix },
-                    &mut signs,
-                );
+            for SingleInstanceEntry { when, unless, why, fix } in alone {
+                entries.push((when, unless, EntryKind::SingleInstance { why, fix }));
             }
-            for (when, kind) in [(never, EntryKind::Never), (poolers, EntryKind::Pooler)] {
-                if !when.is_empty() {
-                    add(&when, &[], kind, &mut signs);
-                }
+            for (when, unless, kind) in entries.into_iter().filter(|(when, ..)| !when.is_empty()) {
+                keys.extend(when.iter().chain(&unless).filter_map(|line| line.config.clone()));
+                let when = when.iter().map(|line| all.signs.line(line)).collect();
+                let unless = unless.iter().map(|line| all.signs.line(line)).collect();
+                all.entries.push(CatalogEntry { system: system.clone(), when, unless, kind });
             }
         }
-        signs.build_prefilter(keys.iter().map(|key| key.split('=').next().unwrap_or_default()));
-        let mut by_sign = vec![Vec::new(); usize::from(signs.count()) + 1];
-        for (index, entry) in entries.iter().enumerate() {
+        all.signs.build_prefilter(keys.iter().map(|key| key.split('=').next().unwrap_or_default()));
+        all.by_sign = vec![Vec::new(); usize::from(all.signs.count()) + 1];
+        for (index, entry) in all.entries.iter().enumerate() {
             for part in entry.when.iter().flatten() {
-                by_sign[usize::from(part.sign)].push(index);
+                all.by_sign[usize::from(part.sign)].push(index);
             }
         }
-        Self { signs, entries, by_sign, controllers, charts: all_charts, source: all_source }
+        all
     }
 
     /// The containers of a known Helm chart.
