@@ -11,6 +11,8 @@ use crate::util::text::shell_words;
 
 /// The numeric ID of an image, flag or other manifest feature that a definition uses.
 pub(super) type SignId = u16;
+/// Registers a sign by its name.
+type Register = fn(&mut SignIndex, &str) -> SignId;
 
 /// All signs, indexed by the part of a manifest in which they occur.
 #[derive(Debug, Default)]
@@ -95,6 +97,10 @@ impl SignIndex {
         Self::intern(&mut self.keys, &mut self.count, normalize_key(name))
     }
 
+    fn annotation(&mut self, name: &str) -> SignId {
+        Self::intern(&mut self.annotations, &mut self.count, name.to_owned())
+    }
+
     /// Registers the signs of a match condition and returns its parts.
     pub(super) fn line(&mut self, line: &MatchCondition) -> Vec<SignMatcher> {
         let mut parts = Vec::new();
@@ -111,46 +117,24 @@ impl SignIndex {
             parts.push(SignMatcher { is_image: true, ..part(sign, None, String::new()) });
         }
         if let Some(kind) = &line.kind {
-            parts.push(part(
-                Self::intern(&mut self.kinds, &mut self.count, kind.clone()),
-                None,
-                String::new(),
-            ));
+            let sign = Self::intern(&mut self.kinds, &mut self.count, kind.clone());
+            parts.push(part(sign, None, String::new()));
         }
         if let Some(command) = &line.command {
-            parts.push(SignMatcher {
-                sign: self.command(command),
-                values: Vec::new(),
-                presence_only: true,
-                is_image: false,
-                description: format!("command {command}"),
-            });
+            let matcher = part(self.command(command), None, format!("command {command}"));
+            parts.push(SignMatcher { presence_only: true, ..matcher });
         }
-        let split_assignment = |text: &str| {
-            text.split_once('=').map_or_else(
-                || (text.to_owned(), None),
-                |(name, value)| (name.to_owned(), Some(value.to_owned())),
-            )
-        };
-        if let Some(text) = &line.flag {
-            let (name, value) = split_assignment(text);
-            parts.push(part(self.flag(&name), value.as_deref(), format!("flag {name}")));
-        }
-        if let Some(text) = &line.variable {
-            let (name, value) = split_assignment(text);
-            parts.push(part(self.variable(&name), value.as_deref(), format!("variable {name}")));
-        }
-        if let Some(text) = &line.config {
-            let (name, value) = split_assignment(text);
-            parts.push(part(self.key(&name), value.as_deref(), format!("setting {name}")));
-        }
-        if let Some(text) = &line.annotation {
-            let (name, value) = split_assignment(text);
-            parts.push(part(
-                Self::intern(&mut self.annotations, &mut self.count, name.clone()),
-                value.as_deref(),
-                format!("annotation {name}"),
-            ));
+        let assignments: [(&str, Option<&str>, Register); 4] = [
+            ("flag", line.flag.as_deref(), Self::flag),
+            ("variable", line.variable.as_deref(), Self::variable),
+            ("setting", line.config.as_deref(), Self::key),
+            ("annotation", line.annotation.as_deref(), Self::annotation),
+        ];
+        for (label, text, register) in assignments {
+            let Some(text) = text else { continue };
+            let (name, value) =
+                text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+            parts.push(part(register(self, name), value, format!("{label} {name}")));
         }
         parts
     }
