@@ -7,7 +7,7 @@ use aho_corasick::AhoCorasick;
 use serde_json::Value;
 
 use super::{definition::MatchCondition, settings_file::flatten_value};
-use crate::util::text::shell_words;
+use crate::util::text::{normalized, shell_words};
 
 /// The numeric ID of an image, flag or other manifest feature that a definition uses.
 pub(super) type SignId = u16;
@@ -22,18 +22,13 @@ pub(crate) struct SignIndex {
     commands: HashMap<String, Vec<(Vec<String>, SignId)>>,
     flags: HashMap<String, SignId>,
     variables: HashMap<String, SignId>,
-    /// Keys of configuration files, normalised by [`normalize_key`].
+    /// Keys of configuration files, normalised by [`normalized`].
     keys: HashMap<String, SignId>,
     annotations: HashMap<String, SignId>,
     kinds: HashMap<String, SignId>,
     /// Prefilter: a file that contains none of these words is not parsed.
     words: Option<AhoCorasick>,
     count: SignId,
-}
-
-/// Normalises a key, so that `job-store-type`, `jobStoreType` and `JOB_STORE_TYPE` are equal.
-fn normalize_key(key: &str) -> String {
-    key.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
 /// One part of a match condition: a required sign and its accepted values.
@@ -94,7 +89,7 @@ impl SignIndex {
     }
 
     pub(super) fn key(&mut self, name: &str) -> SignId {
-        Self::intern(&mut self.keys, &mut self.count, normalize_key(name))
+        Self::intern(&mut self.keys, &mut self.count, normalized(name))
     }
 
     fn annotation(&mut self, name: &str) -> SignId {
@@ -191,8 +186,7 @@ impl SignIndex {
         }
         for (name, value) in variables {
             // Spring and others read their settings from variables, too.
-            for sign in [self.variables.get(name), self.keys.get(&normalize_key(name))].into_iter().flatten()
-            {
+            for sign in [self.variables.get(name), self.keys.get(&normalized(name))].into_iter().flatten() {
                 match &value {
                     Some(value) => signs.add(*sign, value),
                     None => signs.0.push(SignOccurrence { sign: *sign, value: None }),
@@ -214,7 +208,7 @@ impl SignIndex {
         else {
             return;
         };
-        if let Some(sign) = self.keys.get(&normalize_key(key)) {
+        if let Some(sign) = self.keys.get(&normalized(key)) {
             signs.add(*sign, value);
         }
     }
@@ -226,7 +220,7 @@ impl SignIndex {
 
     /// Records the signs that match a setting from a ConfigMap or from a file in it.
     pub(crate) fn scan_setting(&self, key: &str, value: &str, signs: &mut SignSet) {
-        for sign in [self.variables.get(key), self.keys.get(&normalize_key(key))].into_iter().flatten() {
+        for sign in [self.variables.get(key), self.keys.get(&normalized(key))].into_iter().flatten() {
             signs.add(*sign, value);
         }
     }

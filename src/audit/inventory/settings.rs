@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use crate::util::text::shell_words;
+use crate::util::text::{normalized, shell_words};
 
 /// The meaning of a leader election setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,8 +55,7 @@ pub(super) struct ElectionSetting {
 
 /// Returns the meaning of a setting's name, and whether the name unambiguously refers to an election.
 pub(super) fn classify(name: &str) -> Option<(SettingKind, bool)> {
-    let name: String =
-        name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect();
+    let name = normalized(name);
     let stem =
         ["leaderelection", "leaderelector", "leaderelect"].into_iter().find_map(|stem| name.split_once(stem));
     if let Some((before, after)) = stem {

@@ -1,5 +1,7 @@
 //! Interprets the words in an identifier.
 
+use crate::util::text::normalized;
+
 /// The lower-case words of a name in camel case or snake case.
 fn words(name: &str) -> Vec<String> {
     let mut words = vec![String::new()];
@@ -18,11 +20,6 @@ fn words(name: &str) -> Vec<String> {
     }
     words.retain(|word| !word.is_empty());
     words
-}
-
-/// A name without case and separators.
-pub(super) fn normalized(name: &str) -> String {
-    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
 fn has_any(name: &str, wanted: &[&str]) -> bool {

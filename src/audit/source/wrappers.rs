@@ -6,12 +6,11 @@
 use std::{collections::HashMap, path::Path};
 
 use super::{
-    key,
-    names::{self, normalized},
+    key, names,
     scan::{Call, FileScan, PossibleCall},
     site::{LockApi, LockSite},
 };
-use crate::systems::Language;
+use crate::{systems::Language, util::text::normalized};
 
 /// A function that takes a lock for its callers.
 struct WrapperFunction {
