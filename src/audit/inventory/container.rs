@@ -53,6 +53,10 @@ pub(super) struct PodContext<'a> {
     pub(super) is_long_running: bool,
 }
 
+fn list<'a>(container: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> {
+    container[field].as_array().into_iter().flatten()
+}
+
 /// Whether a variable holds the pod's namespace, the only downward API value that is resolved here.
 fn is_namespace(variable: &Value) -> bool {
     variable.pointer("/valueFrom/fieldRef/fieldPath").is_some_and(|path| path == "metadata.namespace")
@@ -61,7 +65,7 @@ fn is_namespace(variable: &Value) -> bool {
 /// The variables with known values. As in the kubelet, each can refer to earlier ones.
 fn known_variables<'a>(container: &'a Value, namespace: &'a str) -> Vec<(&'a str, Cow<'a, str>)> {
     let mut known = Vec::new();
-    for variable in container["env"].as_array().into_iter().flatten() {
+    for variable in list(container, "env") {
         let value = if is_namespace(variable) { Some(namespace) } else { variable["value"].as_str() };
         if let Some((name, value)) = variable["name"].as_str().zip(value) {
             let expanded = expand(value, &known);
@@ -71,106 +75,109 @@ fn known_variables<'a>(container: &'a Value, namespace: &'a str) -> Vec<(&'a str
     known
 }
 
+/// The value of a variable before expansion. `None` if it is only known at run time.
+fn literal_value<'a>(variable: &'a Value, namespace: &'a str) -> Option<Cow<'a, str>> {
+    match variable.get("value") {
+        Some(Value::String(text)) => Some(text.as_str().into()),
+        Some(other) => Some(other.to_string().into()),
+        None if is_namespace(variable) => Some(namespace.into()),
+        // A variable without a value is an empty one.
+        None => variable.get("valueFrom").is_none().then_some("".into()),
+    }
+}
+
+/// The ConfigMaps whose keys all become variables.
+fn imported_configs(container: &Value) -> impl Iterator<Item = &str> {
+    list(container, "envFrom").filter_map(|source| source["configMapRef"]["name"].as_str())
+}
+
 /// Parses a container.
 pub(super) fn parse_container(value: &Value, is_init: bool, pod: &PodContext<'_>) -> ParsedContainer {
-    let PodContext { volumes, namespace, .. } = *pod;
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let list = |field: &str| value.get(field).and_then(Value::as_array).into_iter().flatten();
-    let variables = known_variables(value, namespace);
-    let arguments: Vec<_> = list("command")
-        .chain(list("args"))
-        .filter_map(Value::as_str)
-        .map(|text| expand(text, &variables))
-        .collect();
-    let mut settings = settings::from_arguments(arguments.iter().map(|argument| &**argument));
-    let mut configs = BTreeMap::new();
-    let mut config_variables = Vec::new();
-    let mut resolved_variables = Vec::new();
-    for variable in list("env") {
-        let Some(name) = variable.get("name").and_then(Value::as_str) else { continue };
-        let literal = variable
-            .get("value")
-            .map(|value| value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed));
-        let literal = literal.or_else(|| is_namespace(variable).then_some(namespace.into()));
-        // A variable without a value is an empty one.
-        let literal = literal.or_else(|| variable.get("valueFrom").is_none().then_some("".into()));
-        let literal = literal.map(|text| expand(&text, &variables).into_owned());
-        if ["OPTS", "ARGS", "FLAGS", "OPTIONS"].iter().any(|end| name.ends_with(end)) {
-            settings
-                .extend(settings::from_arguments(literal.iter().flat_map(|text| text.split_whitespace())));
-        }
-        let reference = |field: &str| {
-            Some(variable.pointer("/valueFrom/configMapKeyRef")?.get(field)?.as_str()?.to_owned())
-        };
-        let setting =
-            settings::from_entry(name, literal.as_deref().filter(|text| !text.contains('$')), || {
-                format!("variable {name}")
-            });
-        let reference = reference("name").zip(reference("key"));
-        configs.extend(reference.as_ref().map(|(config, _)| (config.clone(), true)));
-        // The framework reads the named ConfigMap directly.
-        let named = setting
-            .iter()
-            .filter(|setting| setting.kind == SettingKind::Framework)
-            .filter_map(|setting| setting.value.clone());
-        configs.extend(named.map(|config| (config, true)));
-        settings.extend(setting.map(|setting| ElectionSetting { reference: reference.clone(), ..setting }));
-        config_variables.extend(reference.map(|reference| (name.to_owned(), reference)));
-        resolved_variables.push((name, literal.map(Cow::Owned)));
-    }
-    let imported = || list("envFrom").filter_map(|source| source.pointer("/configMapRef/name")?.as_str());
-    // Resolve "--leader-elect=$(HA)" to the ConfigMap key that the variable refers to.
-    for setting in &mut settings {
-        if let Some((_, variable)) = setting.reference.take_if(|(config, _)| config.is_empty()) {
-            // A shell expands "$HA" and "${HA}".
-            let known =
-                variables.iter().rev().find(|(name, value)| *name == variable && !value.contains('$'));
-            setting.value = known.map(|(_, value)| value.to_string());
-            let named =
-                config_variables.iter().find(|(name, _)| *name == variable).map(|(_, key)| key.clone());
-            let is_imported =
-                !list("env").any(|defined| defined["name"] == variable) && list("envFrom").count() == 1;
-            setting.reference =
-                named.or_else(|| Some((imported().find(|_| is_imported)?.to_owned(), variable)));
-        }
-    }
-    configs.extend(imported().map(|config| (config.to_owned(), true)));
-    for mount in list("volumeMounts") {
-        let text = |field: &str| mount.get(field).and_then(Value::as_str).unwrap_or_default();
-        let mentions_mount_path = || {
-            let values = resolved_variables.iter().filter_map(|(_, value)| value.as_deref());
-            arguments
-                .iter()
-                .map(|argument| &**argument)
-                .chain(values)
-                .any(|word| word.contains(text("mountPath")))
-        };
-        for (_, config) in volumes.iter().filter(|(volume, _)| *volume == text("name")) {
-            let is_read = configs.entry((*config).to_owned()).or_default();
-            *is_read = *is_read || mentions_mount_path();
-        }
-    }
-    settings.shrink_to_fit();
-    let image = image_repository(text("/image"));
-    let signs = catalog().signs.scan_container(image, &arguments, resolved_variables.into_iter());
-    let runs_to_completion = !pod.is_long_running || is_init && text("/restartPolicy") != "Always";
-    let backend = (!signs.is_empty()).then(|| {
-        let hosts = variables.iter().filter_map(|(name, value)| relation::database_host(name, value));
-        let hash = relation::backend_hash(value, image, pod.spec);
-        Box::new(Backend { hash, database_hosts: hosts.map(str::to_owned).collect() })
-    });
-    ParsedContainer {
-        name: text("/name").to_owned(),
+    let text = |field: &str| value[field].as_str().unwrap_or_default();
+    let known = known_variables(value, pod.namespace);
+    let written = list(value, "command").chain(list(value, "args")).filter_map(Value::as_str);
+    let arguments: Vec<_> = written.map(|text| expand(text, &known)).collect();
+    let mut parsed = ParsedContainer {
+        name: text("name").to_owned(),
         is_init,
-        settings,
-        configs,
-        config_variables,
-        replaces_entrypoint: backend.is_some()
-            && list("command").next().is_some()
-            && entrypoint::is_replaced(image, &arguments, runs_to_completion),
-        backend,
-        signs,
+        settings: settings::from_arguments(arguments.iter().map(|argument| &**argument)),
         run_locks: run_command::parse(&arguments),
+        ..ParsedContainer::default()
+    };
+    let mut variables: Vec<(&str, Option<Cow<'_, str>>)> = Vec::new();
+    for variable in list(value, "env") {
+        let Some(name) = variable["name"].as_str() else { continue };
+        let literal = literal_value(variable, pod.namespace).map(|text| expand(&text, &known).into_owned());
+        parsed.add_variable(name, literal.as_deref(), &variable["valueFrom"]["configMapKeyRef"]);
+        variables.push((name, literal.map(Cow::Owned)));
+    }
+    parsed.settings.shrink_to_fit();
+    parsed.resolve_references(value, &known);
+    parsed.add_configs(value, pod, |path| {
+        let values = variables.iter().filter_map(|(_, value)| value.as_deref());
+        arguments.iter().map(|argument| &**argument).chain(values).any(|word| word.contains(path))
+    });
+    let image = image_repository(text("image"));
+    parsed.signs = catalog().signs.scan_container(image, &arguments, variables.into_iter());
+    if !parsed.signs.is_empty() {
+        let hosts = known.iter().filter_map(|(name, value)| relation::database_host(name, value));
+        let hash = relation::backend_hash(value, image, pod.spec);
+        parsed.backend = Some(Box::new(Backend { hash, database_hosts: hosts.map(str::to_owned).collect() }));
+        let runs_to_completion = !pod.is_long_running || is_init && text("restartPolicy") != "Always";
+        parsed.replaces_entrypoint = list(value, "command").next().is_some()
+            && entrypoint::is_replaced(image, &arguments, runs_to_completion);
+    }
+    parsed
+}
+
+impl ParsedContainer {
+    /// Records a variable's settings and the ConfigMaps that it names. `key_ref` is its `configMapKeyRef`.
+    fn add_variable(&mut self, name: &str, literal: Option<&str>, key_ref: &Value) {
+        if ["OPTS", "ARGS", "FLAGS", "OPTIONS"].iter().any(|end| name.ends_with(end)) {
+            self.settings.extend(settings::from_arguments(literal.unwrap_or_default().split_whitespace()));
+        }
+        let field = |name: &str| key_ref[name].as_str().map(str::to_owned);
+        let reference = field("name").zip(field("key"));
+        self.configs.extend(reference.as_ref().map(|(config, _)| (config.clone(), true)));
+        let value = literal.filter(|text| !text.contains('$'));
+        if let Some(setting) = settings::from_entry(name, value, || format!("variable {name}")) {
+            if setting.kind == SettingKind::Framework {
+                // The framework reads the named ConfigMap directly.
+                self.configs.extend(setting.value.clone().map(|config| (config, true)));
+            }
+            self.settings.push(ElectionSetting { reference: reference.clone(), ..setting });
+        }
+        self.config_variables.extend(reference.map(|reference| (name.to_owned(), reference)));
+    }
+
+    /// Resolves `--leader-elect=$(HA)` to the variable's value, or to the ConfigMap key that it refers to.
+    fn resolve_references(&mut self, container: &Value, known: &[(&str, Cow<'_, str>)]) {
+        for setting in &mut self.settings {
+            if let Some((_, variable)) = setting.reference.take_if(|(config, _)| config.is_empty()) {
+                // A shell expands "$HA" and "${HA}".
+                let found =
+                    known.iter().rev().find(|(name, value)| *name == variable && !value.contains('$'));
+                setting.value = found.map(|(_, value)| value.to_string());
+                let named = self.config_variables.iter().find(|(name, _)| *name == variable);
+                let is_imported = !list(container, "env").any(|defined| defined["name"] == variable)
+                    && list(container, "envFrom").count() == 1;
+                let imported =
+                    || Some((imported_configs(container).find(|_| is_imported)?.to_owned(), variable));
+                setting.reference = named.map(|(_, key)| key.clone()).or_else(imported);
+            }
+        }
+    }
+
+    /// Records the imported and mounted ConfigMaps. `mentions` searches the arguments and variables.
+    fn add_configs(&mut self, container: &Value, pod: &PodContext<'_>, mentions: impl Fn(&str) -> bool) {
+        self.configs.extend(imported_configs(container).map(|config| (config.to_owned(), true)));
+        for mount in list(container, "volumeMounts") {
+            let text = |field: &str| mount[field].as_str().unwrap_or_default();
+            for (_, config) in pod.volumes.iter().filter(|(volume, _)| *volume == text("name")) {
+                let is_read = self.configs.entry((*config).to_owned()).or_default();
+                *is_read = *is_read || mentions(text("mountPath"));
+            }
+        }
     }
 }
 
