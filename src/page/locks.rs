@@ -40,18 +40,17 @@ pub fn write(
     filter: &Filter,
     mode: PageMode,
 ) -> io::Result<()> {
-    write_with_coverage(out, assessment, &Coverages::default(), now, filter, mode)
+    out.write_all(render_with_coverage(assessment, &Coverages::default(), now, filter, mode).as_bytes())
 }
 
-/// Like [`write()`], and shows the coverage of each boundary.
-pub(crate) fn write_with_coverage(
-    out: &mut impl io::Write,
+/// Returns the page of [`write()`], with the coverage of each boundary.
+pub(crate) fn render_with_coverage(
     assessment: &Assessment,
     coverages: &Coverages,
     now: Timestamp,
     filter: &Filter,
     mode: PageMode,
-) -> io::Result<()> {
+) -> String {
     let (summary, is_problem) = headline(assessment);
     // Put the scope first, so that narrow browser tabs for different clusters can be distinguished.
     let title =
@@ -69,7 +68,7 @@ pub(crate) fn write_with_coverage(
         (form::render(filter, &namespaces(assessment)))
     };
     let content = content(assessment, filter, &PageContext { coverages, now, mode });
-    out.write_all(document::render(&title, mode, &header, &content).0.as_bytes())
+    document::render(&title, mode, &header, &content).into_string()
 }
 
 fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {

@@ -20,8 +20,8 @@ pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
 pub(crate) use drill::write_full as write_full_drill;
 pub use filter::Filter;
+pub(crate) use locks::render_with_coverage;
 pub use locks::write;
-pub(crate) use locks::write_with_coverage;
 
 #[cfg(test)]
 mod tests;

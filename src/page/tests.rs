@@ -455,10 +455,7 @@ fn warnings_and_check_times_appear_under_a_good_verdict() {
         severities: [].into(),
     };
     let (assessment, coverages) = input.evaluate_with_coverage(&options);
-    let mut out = Vec::new();
-    write_with_coverage(&mut out, &assessment, &coverages, now(), &Filter::default(), PageMode::Served)
-        .unwrap();
-    let page = String::from_utf8(out).unwrap();
+    let page = render_with_coverage(&assessment, &coverages, now(), &Filter::default(), PageMode::Served);
     for expected in
         ["✓ Enforced", "Reachable=False", "LeaseRenewed=False", "CanTerminateOwner=False", "checked 42s ago"]
     {

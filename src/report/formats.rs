@@ -52,14 +52,12 @@ impl Format {
             Self::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
             Self::Sarif => writeln!(out, "{}", sarif::render(result)?),
             Self::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
-            Self::Html => page::write_with_coverage(
-                out,
-                result,
-                coverages,
-                options.now,
-                &Filter::default(),
-                PageMode::File,
-            ),
+            Self::Html => {
+                let filter = Filter::default();
+                let page =
+                    page::render_with_coverage(result, coverages, options.now, &filter, PageMode::File);
+                out.write_all(page.as_bytes())
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use axum::{
         },
     },
     response::{
-        IntoResponse, Response,
+        Html, IntoResponse, Response,
         sse::{Event, KeepAlive, Sse},
     },
 };
@@ -70,33 +70,15 @@ impl UiServer {
         Ok(Arc::clone(&evaluated.1))
     }
 
-    async fn page(&self, query: &str) -> Response {
+    async fn page(&self, query: &str) -> Result<String, tokio::task::JoinError> {
         self.cache.page_requested.notify_one();
         let filter = Filter::from_query(query);
-        let write = |evaluated: Arc<(Assessment, Coverages)>| {
-            move || {
-                let mut page = Vec::new();
-                let (assessment, coverages) = &*evaluated;
-                page::write_with_coverage(
-                    &mut page,
-                    assessment,
-                    coverages,
-                    Timestamp::now(),
-                    &filter,
-                    PageMode::Served,
-                )
-                .map(|()| page)
-            }
+        let evaluated = self.assessment().await?;
+        let render = move || {
+            let (assessment, coverages) = &*evaluated;
+            page::render_with_coverage(assessment, coverages, Timestamp::now(), &filter, PageMode::Served)
         };
-        let written = match self.assessment().await {
-            Ok(assessment) => spawn_blocking(write(assessment)).await,
-            Err(error) => Err(error),
-        };
-        match written {
-            Ok(Ok(page)) => ([(CONTENT_TYPE, "text/html; charset=utf-8")], page).into_response(),
-            Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
-        }
+        spawn_blocking(render).await
     }
 
     /// Streams a server-sent event for each new version.
@@ -112,7 +94,10 @@ impl UiServer {
 
     async fn route(&self, url: &Uri) -> Response {
         match self.authenticator.relative_path(url.path()).unwrap_or("nothing") {
-            "" => self.page(url.query().unwrap_or_default()).await,
+            "" => match self.page(url.query().unwrap_or_default()).await {
+                Ok(page) => Html(page).into_response(),
+                Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+            },
             "style.css" => ([(CONTENT_TYPE, "text/css; charset=utf-8")], STYLE).into_response(),
             "script.js" => ([(CONTENT_TYPE, "text/javascript; charset=utf-8")], SCRIPT).into_response(),
             "changes" => self.changes(),
@@ -132,12 +117,9 @@ async fn handle_request(State(server): State<Arc<UiServer>>, request: Request) -
             (server.on_login)(&server.authenticator.login_url());
             (StatusCode::SEE_OTHER, without_key, [(SET_COOKIE, session_cookie)]).into_response()
         }
-        AuthOutcome::Unauthorized => (
-            StatusCode::FORBIDDEN,
-            [(CONTENT_TYPE, "text/html; charset=utf-8")],
-            page::login_required().into_string(),
-        )
-            .into_response(),
+        AuthOutcome::Unauthorized => {
+            (StatusCode::FORBIDDEN, Html(page::login_required().into_string())).into_response()
+        }
         AuthOutcome::WrongHost => {
             let message = "Wrong host or port. Use the URL that fencedlock ui printed.\n";
             (StatusCode::MISDIRECTED_REQUEST, message).into_response()
