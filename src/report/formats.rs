@@ -5,7 +5,7 @@ use std::{
     str::FromStr,
 };
 
-use super::{json, junit, sarif, table};
+use super::{TerminalStyle, json, junit, sarif, table};
 use crate::{
     audit::assess::{coverage::Coverages, lookup::AuditOptions, survey::Survey, verdicts::Assessment},
     page::{self, Filter, PageMode},
@@ -36,23 +36,24 @@ impl FromStr for Format {
     }
 }
 
-impl Format {
-    /// Writes an assessment in this format. `terminal` applies only to the table.
-    pub(crate) fn write(
-        self,
-        out: &mut impl Write,
-        result: &Assessment,
-        coverages: &Coverages,
-        survey: &Survey,
-        options: &AuditOptions,
-        terminal: table::TerminalStyle,
-    ) -> io::Result<()> {
-        match self {
-            Self::Table => table::write(out, result, coverages, survey, &terminal),
-            Self::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
-            Self::Sarif => writeln!(out, "{}", sarif::render(result)?),
-            Self::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
-            Self::Html => {
+/// The results of an audit, and the options that produced them.
+pub(crate) struct AuditReport<'a> {
+    pub(crate) result: &'a Assessment,
+    pub(crate) coverages: &'a Coverages,
+    pub(crate) survey: &'a Survey,
+    pub(crate) options: &'a AuditOptions,
+}
+
+impl AuditReport<'_> {
+    /// Writes the report in one format. `style` applies only to the table.
+    pub(crate) fn write(&self, out: &mut impl Write, format: Format, style: TerminalStyle) -> io::Result<()> {
+        let Self { result, coverages, survey, options } = *self;
+        match format {
+            Format::Table => table::write(out, result, coverages, survey, &style),
+            Format::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
+            Format::Sarif => writeln!(out, "{}", sarif::render(result)?),
+            Format::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
+            Format::Html => {
                 let filter = Filter::default();
                 let page =
                     page::render_with_coverage(result, coverages, options.now, &filter, PageMode::File);

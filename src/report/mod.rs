@@ -9,5 +9,5 @@ mod table;
 mod undeclared;
 mod unread;
 
-pub(crate) use formats::Format;
+pub(crate) use formats::{AuditReport, Format};
 pub(crate) use table::TerminalStyle;

@@ -21,6 +21,7 @@ use crate::{
     },
     cli::failure::{EXIT_PROBLEM_FOUND, Failure},
     manifests::Exclude,
+    report::AuditReport,
     scan::{
         baseline_file,
         config::{AuditConfig, FailOn},
@@ -166,7 +167,8 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         )?;
         return Ok(0);
     }
-    output::write_all(&args.output, &result, &coverages, &survey, &options, args.list_unread)?;
+    let report = AuditReport { result: &result, coverages: &coverages, survey: &survey, options: &options };
+    output::write_all(&args.output, &report, args.list_unread)?;
     let fail_on = args.fail_on.or(config.fail_on).unwrap_or(FailOn::Error);
     Ok(if fail_on.fails(&result) { EXIT_PROBLEM_FOUND } else { 0 })
 }

@@ -3,9 +3,8 @@
 use std::io::{self, IsTerminal, Write};
 
 use crate::{
-    audit::assess::{coverage::Coverages, lookup::AuditOptions, survey::Survey, verdicts::Assessment},
     cli::{failure::Failure, support::output},
-    report::{Format, TerminalStyle},
+    report::{AuditReport, Format, TerminalStyle},
     util::text::printable,
 };
 
@@ -31,28 +30,19 @@ pub(super) fn check(outputs: &[Output]) -> Result<(), Failure> {
 /// Writes every requested output. The default is a table on standard output.
 pub(super) fn write_all(
     outputs: &[Output],
-    result: &Assessment,
-    coverages: &Coverages,
-    survey: &Survey,
-    options: &AuditOptions,
+    report: &AuditReport<'_>,
     list_unread: bool,
 ) -> Result<(), Failure> {
     let default = [Output { format: Format::Table, file: None }];
     let outputs = if outputs.is_empty() { &default } else { outputs };
     // A table on standard output has these notes already.
     if !outputs.iter().any(|output| output.format == Format::Table && output.file.is_none()) {
-        result.unread.iter().try_for_each(|note| writeln!(io::stderr(), "note: {}", printable(note)))?;
+        let mut notes = report.result.unread.iter();
+        notes.try_for_each(|note| writeln!(io::stderr(), "note: {}", printable(note)))?;
     }
     for output in outputs {
         let mut out = output.open()?;
-        let written = output.format.write(
-            &mut out,
-            result,
-            coverages,
-            survey,
-            options,
-            terminal_style(output, list_unread),
-        );
+        let written = report.write(&mut out, output.format, terminal_style(output, list_unread));
         output.finish(written.and_then(|()| out.flush()))?;
     }
     Ok(())
