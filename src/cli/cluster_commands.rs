@@ -1,7 +1,9 @@
 //! The subcommands that connect to a cluster or a database.
 
 use super::{
-    copy_binary, drill, failure::Failure, guard, init, ledger, operator, recover, revoke, run, status, ui,
+    copy_binary, drill,
+    failure::{Failure, runtime},
+    guard, init, ledger, operator, recover, revoke, run, status, ui,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -34,11 +36,11 @@ impl Command {
     pub(super) fn run(self) -> Result<u8, Failure> {
         match self {
             Self::Init(args) => init::run(&args),
-            Self::Status(args) => status::run(&args),
-            Self::Ui(args) => ui::run(&args),
-            Self::Revoke(args) => revoke::run(&args),
-            Self::Recover(args) => recover::run(&args),
-            Self::Drill(args) => drill::run(&args),
+            Self::Status(args) => runtime()?.block_on(status::run(&args)),
+            Self::Ui(args) => runtime()?.block_on(ui::run(&args)),
+            Self::Revoke(args) => runtime()?.block_on(revoke::run(&args)),
+            Self::Recover(args) => runtime()?.block_on(recover::run(&args)),
+            Self::Drill(args) => runtime()?.block_on(drill::run(&args)),
             Self::Run(args) => run::run(&args),
             Self::CopyBinary(args) => copy_binary::run(&args),
             Self::Ledger(args) => ledger::run(&args),

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    failure::{EXIT_PROBLEM_FOUND, Failure, runtime},
+    failure::{EXIT_PROBLEM_FOUND, Failure},
     support::{cluster::ClusterArgs, fencing_table},
 };
 use crate::{
@@ -62,11 +62,7 @@ Exit codes:
   1  you did not confirm, or a boundary does not refuse them: see the output
   2  usage or tool error, or a timeout";
 
-pub(super) fn run(args: &Args) -> Result<u8, Failure> {
-    runtime()?.block_on(recover_lock(args))
-}
-
-async fn recover_lock(args: &Args) -> Result<u8, Failure> {
+pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
     let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
     let mut out = io::stdout();
     let mut is_retry = false;

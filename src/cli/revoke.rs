@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    failure::{EXIT_PROBLEM_FOUND, Failure, parse_reason, runtime},
+    failure::{EXIT_PROBLEM_FOUND, Failure, parse_reason},
     support::{cluster::ClusterArgs, fencing_table},
 };
 use crate::{
@@ -47,16 +47,14 @@ Exit codes:
   1  done, but a boundary does not refuse the owner, or none can: see the output
   2  usage or tool error, nothing to revoke, or a timeout";
 
-pub(super) fn run(args: &Args) -> Result<u8, Failure> {
-    runtime()?.block_on(async {
-        let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
-        let lock = handle.get().await?;
-        let report = match &lock.spec.coordinator.lease {
-            Some(lease) => revoke_term(&handle, &lease.name, &args.reason).await?,
-            None => revoke_external(&handle, &lock, &args.reason).await?,
-        };
-        Ok(if report.is_fenced() { 0 } else { EXIT_PROBLEM_FOUND })
-    })
+pub(super) async fn run(args: &Args) -> Result<u8, Failure> {
+    let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
+    let lock = handle.get().await?;
+    let report = match &lock.spec.coordinator.lease {
+        Some(lease) => revoke_term(&handle, &lease.name, &args.reason).await?,
+        None => revoke_external(&handle, &lock, &args.reason).await?,
+    };
+    Ok(if report.is_fenced() { 0 } else { EXIT_PROBLEM_FOUND })
 }
 
 async fn revoke_term(handle: &LockHandle, lease: &str, reason: &str) -> Result<FencingReport, Failure> {

@@ -16,11 +16,7 @@ use crate::{
     page,
 };
 
-pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    crate::cli::failure::runtime()?.block_on(run_drill(args))
-}
-
-async fn run_drill(args: &Args) -> Result<u8, Failure> {
+pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let at = Timestamp::now();
     let handle = args.cluster.lock_handle(&args.lock, args.timeout).await?;
     let lock = handle.get().await?;

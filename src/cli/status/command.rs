@@ -5,10 +5,7 @@ use std::io::{self, Write as _};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{gather::gather, render::render};
-use crate::{
-    api::ShortDuration,
-    cli::failure::{self, Failure},
-};
+use crate::{api::ShortDuration, cli::failure::Failure};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -25,9 +22,8 @@ pub(crate) struct Args {
     since: Option<ShortDuration>,
 }
 
-pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    let gathering = gather(args.context.as_ref(), args.namespace.as_ref(), &args.lock);
-    let details = failure::runtime()?.block_on(gathering)?;
+pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
+    let details = gather(args.context.as_ref(), args.namespace.as_ref(), &args.lock).await?;
     write!(io::stdout(), "{}", render(&details, args.since.map(ShortDuration::get), Timestamp::now()))?;
     Ok(0)
 }

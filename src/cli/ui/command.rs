@@ -10,10 +10,7 @@ use tokio::net::TcpListener;
 
 use super::browser;
 use crate::{
-    cli::{
-        audit,
-        failure::{Failure, runtime},
-    },
+    cli::{audit, failure::Failure},
     ui::{Authenticator, ClusterCache, READ_TIMEOUT, UiServer},
 };
 
@@ -44,36 +41,33 @@ in one browser; the command then prints a new one.
 From another machine:
   ssh -t -L 8080:127.0.0.1:8080 HOST fencedlock ui -A --no-browser --port 8080";
 
-pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    runtime()?.block_on(async {
-        let listener = bind(args.port).await?;
-        let reader = audit::connect(
-            args.context.as_ref(),
-            args.namespace.as_ref(),
-            args.all_namespaces,
-            Some(READ_TIMEOUT),
-        )
-        .await?;
-        let cache = Arc::new(ClusterCache::load(reader, &audit::spinner()).await?);
-        audit::print_notes(&cache.notes())?;
-        let authenticator = Authenticator::new(listener.local_addr()?.port())
-            .map_err(|message| Failure::Other(message.into()))?;
-        let url = authenticator.login_url();
-        writeln!(io::stdout(), "Serving the UI at {url}\nPress Ctrl-C to stop.")?;
-        if !args.no_browser {
-            browser::open(&url);
-        }
-        let server = UiServer::new(authenticator, Arc::clone(&cache), report_login);
-        // Compute the first page while the browser opens, before the watches' initial lists compete for the
-        // CPU.
-        server.prepare().await;
-        tokio::select! {
-            result = server.serve(listener) => result?,
-            () = cache.keep_updated() => {}
-            stopped = tokio::signal::ctrl_c() => stopped?,
-        }
-        Ok(0)
-    })
+pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
+    let listener = bind(args.port).await?;
+    let reader = audit::connect(
+        args.context.as_ref(),
+        args.namespace.as_ref(),
+        args.all_namespaces,
+        Some(READ_TIMEOUT),
+    )
+    .await?;
+    let cache = Arc::new(ClusterCache::load(reader, &audit::spinner()).await?);
+    audit::print_notes(&cache.notes())?;
+    let authenticator = Authenticator::new(listener.local_addr()?.port())
+        .map_err(|message| Failure::Other(message.into()))?;
+    let url = authenticator.login_url();
+    writeln!(io::stdout(), "Serving the UI at {url}\nPress Ctrl-C to stop.")?;
+    if !args.no_browser {
+        browser::open(&url);
+    }
+    let server = UiServer::new(authenticator, Arc::clone(&cache), report_login);
+    // Compute the first page while the browser opens, before the watches' initial lists compete for the CPU.
+    server.prepare().await;
+    tokio::select! {
+        result = server.serve(listener) => result?,
+        () = cache.keep_updated() => {}
+        stopped = tokio::signal::ctrl_c() => stopped?,
+    }
+    Ok(0)
 }
 
 async fn bind(port: u16) -> Result<TcpListener, Failure> {
