@@ -30,13 +30,8 @@ pub(super) const MAX_ATTEMPTS: usize = 8;
 /// drain of 35 s.
 pub(super) const DRAIN_ALLOWANCE: Duration = Duration::from_secs(75);
 
-/// Gets a FencedLock by name.
-pub(crate) async fn get_lock(client: &Client, namespace: &str, name: &str) -> Result<FencedLock> {
-    get_lock_as(client, namespace, name).await
-}
-
-/// Like [`get_lock`], for any type that represents a FencedLock.
-pub(crate) async fn get_lock_as<K>(client: &Client, namespace: &str, name: &str) -> Result<K>
+/// Gets a FencedLock by name, as any type that represents one.
+pub(crate) async fn get_lock<K>(client: &Client, namespace: &str, name: &str) -> Result<K>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + fmt::Debug,
 {
@@ -87,7 +82,7 @@ impl LockHandle {
     }
 
     /// Lists the boundaries that refer to this lock.
-    pub(super) async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
+    pub(crate) async fn list_boundaries(&self) -> Result<Vec<WriteBoundary>> {
         Ok(self.list_extended().await?.into_iter().map(|boundary| boundary.object).collect())
     }
 

@@ -13,4 +13,4 @@ pub(crate) mod recover;
 pub(crate) mod revoke;
 
 pub(crate) use error::AdminError;
-pub(crate) use lock::{LockHandle, get_lock, get_lock_as};
+pub(crate) use lock::{LockHandle, get_lock};

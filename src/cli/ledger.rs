@@ -10,7 +10,7 @@ use std::{
 };
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use kube::{Api, ResourceExt, api::ListParams};
+use kube::ResourceExt;
 
 use super::{
     failure::{Failure, parse_reason},
@@ -18,7 +18,6 @@ use super::{
 };
 use crate::{
     api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec},
-    apiserver,
     backends::ledger::read::{Operation, OperationFilter, Reader},
     boundary::BackendError,
     ledger::{LedgerLocation, Roles, client::Effect},
@@ -170,18 +169,13 @@ fn ledger_location(ledger: &Ledger, namespace: &str, lock: &str) -> Result<Ledge
 /// Connects to the ledger's database. Also returns the epoch of the lock's current grant.
 async fn open(target: &Target) -> Result<(Reader, Option<u64>), Failure> {
     let access = target.database.access("the ledger's database")?;
-    let (client, namespace) = target.place.connect().await?;
-    let lock = cluster::get_lock(&client, &namespace, &target.lock).await?;
-    let all = Api::<WriteBoundary>::namespaced(client, &namespace).list(&ListParams::default()).await;
-    let all = all.map_err(|error| {
-        Failure::Other(format!(
-            "WriteBoundaries in namespace {namespace:?}: {}",
-            apiserver::error_message(&error)
-        ))
-    })?;
+    // The ledger commands never wait for the operator, so they need no timeout.
+    let handle = target.place.lock_handle(&target.lock, ShortDuration::from_secs(0)).await?;
+    let lock = handle.get().await?;
+    let all = handle.list_boundaries().await?;
     let is_selected = |boundary: &&WriteBoundary| {
         let is_named = target.boundary.as_ref().is_none_or(|wanted| *wanted == boundary.name_any());
-        boundary.spec.lock_ref.name == target.lock && is_named && declared_ledger(&boundary.spec).is_some()
+        is_named && declared_ledger(&boundary.spec).is_some()
     };
     let selected: Vec<_> = all.iter().filter(is_selected).collect();
     let ledger = match selected.as_slice() {
@@ -195,11 +189,10 @@ async fn open(target: &Target) -> Result<(Reader, Option<u64>), Failure> {
             )));
         }
     };
-    let subject = format!("FencedLock {namespace}/{}", target.lock);
     let ledger = ledger.ok_or_else(|| {
-        Failure::Other(format!("{subject} has no matching WriteBoundary with spec.external.ledger"))
+        Failure::Other(format!("{handle} has no matching WriteBoundary with spec.external.ledger"))
     })?;
-    let location = ledger_location(ledger, &namespace, &target.lock)?;
+    let location = ledger_location(ledger, &handle.namespace, &target.lock)?;
     let reader = Reader::connect(&access, location).await.map_err(|error| ledger_error(&error))?;
     Ok((reader, lock.status.and_then(|status| status.grant).map(|grant| grant.epoch.get())))
 }

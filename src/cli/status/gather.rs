@@ -10,6 +10,7 @@ use k8s_openapi::{
 use kube::{Api, Client, ResourceExt, api::ListParams, core::ObjectList};
 
 use crate::{
+    admin::get_lock,
     api::{BoundaryAdditions, Extended, FencedLock, WriteBoundary},
     apiserver,
     cli::{failure::Failure, support::cluster},
@@ -50,7 +51,7 @@ pub(super) async fn gather(
     name: &str,
 ) -> Result<LockDetails, Failure> {
     let (client, namespace) = cluster::connect(context, namespace).await?;
-    let lock: Extended<FencedLock> = cluster::get_lock_as(&client, &namespace, name).await?;
+    let lock: Extended<FencedLock> = get_lock(&client, &namespace, name).await?;
     // Boundaries and Events are optional: without permission to list them, the rest is still useful.
     let mut list_errors = Vec::new();
     let api = Api::<Extended<WriteBoundary>>::namespaced(client.clone(), &namespace);

@@ -12,8 +12,6 @@ use crate::{
     cli::failure::Failure,
 };
 
-pub(crate) use crate::admin::{get_lock, get_lock_as};
-
 /// Options that select the cluster and namespace of a lock.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArgs {
