@@ -6,8 +6,10 @@ use kube::Client;
 use tokio::{sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
+use super::lock::LockHandle;
 use crate::{
     client::{
+        acquire::Timing,
         elect,
         hold::{Hold, Lock, hold},
     },
@@ -24,7 +26,10 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn start(client: Client, lock: Lock) -> Self {
+    pub(super) fn start(handle: &LockHandle, lease: &str, identity: String, timing: Timing) -> Self {
+        let (client, namespace, name) =
+            (handle.client.clone(), handle.namespace.clone(), handle.name.clone());
+        let lock = Lock { namespace, name, lease: lease.to_owned(), identity, timing };
         let (sender, state) = watch::channel(Hold::Contending);
         let stop = CancellationToken::new();
         let task = tokio::spawn(hold(client.clone(), lock.clone(), sender, stop.clone()));

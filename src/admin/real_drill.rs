@@ -16,7 +16,7 @@ use super::{candidate::Candidate, error::AdminError, examinations::examine, lock
 use crate::{
     api::{FencedLock, ShortDuration},
     boundary::worker_command::WorkerCommand,
-    client::{acquire::Timing, hold::Lock},
+    client::acquire::Timing,
     epoch::{Epoch, Holder},
     findings::drill::{Conduct, ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
     util::{random::random_bytes, text::quote_holder},
@@ -174,15 +174,10 @@ impl RealDrill<'_> {
     fn compete(&self, ordinal: &str, duration: Duration) -> Result<WorkerProcess, String> {
         let Some(lease) = &self.lock.spec.coordinator.lease else { return Ok(WorkerProcess::default()) };
         let environment = WorkerEnvironment::new(random_bytes()?, self.lock);
-        let lock = Lock {
-            namespace: self.handle.namespace.clone(),
-            name: self.handle.name.clone(),
-            lease: lease.name.clone(),
-            identity: environment.identity(&format!("fencedlock-drill-{ordinal}")),
-            timing: Timing::new(duration, duration.mul_f64(0.7), self.lease_duration.mul_f64(0.1))
-                .map_err(|error| format!("--lease-duration: {error}"))?,
-        };
-        let candidate = Candidate::start(self.handle.client.clone(), lock);
+        let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
+        let timing = Timing::new(duration, duration.mul_f64(0.7), self.lease_duration.mul_f64(0.1))
+            .map_err(|error| format!("--lease-duration: {error}"))?;
+        let candidate = Candidate::start(self.handle, &lease.name, identity, timing);
         Ok(WorkerProcess { lease: Some((candidate, environment)), process: None })
     }
 }

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     api::{FencedLock, FencedLockStatus},
     apiserver,
-    client::{acquire::Timing, hold::Lock},
+    client::acquire::Timing,
     epoch::{
         Epoch, EpochFloor, Holder,
         mint::Reservation,
@@ -297,15 +297,9 @@ async fn revoke_own_grant(handle: &LockHandle, candidate: &Candidate) -> Result<
 }
 
 fn compete(handle: &LockHandle, lease: &str) -> Result<Candidate> {
-    let lock = Lock {
-        namespace: handle.namespace.clone(),
-        name: handle.name.clone(),
-        lease: lease.to_owned(),
-        identity: unique_identity("fencedlock-recover").map_err(|error| handle.error(error))?,
-        timing: Timing::new(Duration::from_secs(15), Duration::from_secs(10), Duration::from_secs(1))
-            .map_err(|error| handle.error(error))?,
-    };
-    Ok(Candidate::start(handle.client.clone(), lock))
+    let identity = unique_identity("fencedlock-recover").map_err(|error| handle.error(error))?;
+    let timing = Timing::new(Duration::from_secs(15), Duration::from_secs(10), Duration::from_secs(1));
+    Ok(Candidate::start(handle, lease, identity, timing.map_err(|error| handle.error(error))?))
 }
 
 #[cfg(test)]
