@@ -1,6 +1,6 @@
 //! Starts, signals and stops a child process that carries the claim of an epoch. The caller decides when.
 
-use std::{ffi::OsString, io, os::unix::process::ExitStatusExt, process::ExitStatus, time::Duration};
+use std::{io, os::unix::process::ExitStatusExt, process::ExitStatus, time::Duration};
 
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group, wait,
@@ -11,7 +11,7 @@ use tokio::{
     signal::unix::{SignalKind, signal},
 };
 
-use crate::{boundary::worker_command::WorkerCommand, epoch::Holder};
+use crate::boundary::worker_command::WorkerCommand;
 
 /// A running child process.
 pub(crate) struct ChildProcess {
@@ -40,26 +40,6 @@ pub(crate) fn start(
     let mut command = Command::new(program);
     command.args(arguments).envs(worker.variables.iter().cloned());
     configure(&mut command);
-    spawn(command, group)
-}
-
-/// Starts a command that has no epoch. It does not inherit the epoch of an enclosing `fencedlock run`.
-pub(crate) fn start_without_epoch(
-    command: &[OsString],
-    holder: &Holder,
-    group: bool,
-) -> io::Result<ChildProcess> {
-    let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-    let mut command = Command::new(program);
-    command
-        .args(arguments)
-        .env("FENCEDLOCK_HOLDER", holder.as_str())
-        .env_remove("FENCEDLOCK_EPOCH")
-        .env_remove("FENCEDLOCK_CLAIM");
-    spawn(command, group)
-}
-
-fn spawn(mut command: Command, group: bool) -> io::Result<ChildProcess> {
     if group {
         command.process_group(0);
     }

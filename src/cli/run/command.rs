@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     api::{FencedLock, ShortDuration},
+    boundary::worker_command::WorkerCommand,
     cli::{
         failure::{self, Failure},
         operator,
@@ -28,7 +29,7 @@ use crate::{
     },
     epoch::{Epoch, Holder},
     worker::{
-        child_process::{ChildProcess, Signals, exit_code, start, start_without_epoch},
+        child_process::{ChildProcess, Signals, exit_code, start},
         environment::{WorkerEnvironment, has_lagging_observer, startup_warnings},
     },
 };
@@ -187,15 +188,19 @@ fn start_command(
 ) -> Result<ChildProcess, EarlyExit> {
     // At a terminal the command shares our process group, so that it can read from it.
     let group = !io::stdin().is_terminal();
-    let started = match epoch {
-        Some(epoch) => {
-            let worker = environment.command(command, lock, holder, epoch);
-            for warning in &worker.warnings {
-                report(warning);
-            }
-            start(&worker, group, |_| {})
+    let started = if let Some(epoch) = epoch {
+        let worker = environment.command(command, lock, holder, epoch);
+        for warning in &worker.warnings {
+            report(warning);
         }
-        None => start_without_epoch(command, holder, group),
+        start(&worker, group, |_| {})
+    } else {
+        let worker = WorkerCommand { arguments: command.to_vec(), ..WorkerCommand::default() };
+        start(&worker, group, |child| {
+            child.env("FENCEDLOCK_HOLDER", holder.as_str());
+            // It must not inherit the epoch of an enclosing `fencedlock run`.
+            child.env_remove("FENCEDLOCK_EPOCH").env_remove("FENCEDLOCK_CLAIM");
+        })
     };
     started.map_err(|error| EarlyExit {
         code: if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED },
