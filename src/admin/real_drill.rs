@@ -15,11 +15,11 @@ use rustix::process::Signal;
 use super::{candidate::Candidate, error::AdminError, examinations::examine, lock::LockHandle};
 use crate::{
     api::{FencedLock, ShortDuration},
-    boundary::worker_command::WorkerCommand,
+    boundary::worker_command::{ClaimDelivery, WorkerCommand},
     client::acquire::Timing,
     epoch::{Epoch, Holder},
     findings::drill::{Conduct, ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers},
-    util::{random::random_bytes, text::quote_holder},
+    util::text::quote_holder,
     worker::{
         child_process::{self, ChildProcess, Signals, exit_code},
         environment::WorkerEnvironment,
@@ -173,7 +173,7 @@ impl RealDrill<'_> {
 
     fn compete(&self, ordinal: &str, duration: Duration) -> Result<WorkerProcess, String> {
         let Some(lease) = &self.lock.spec.coordinator.lease else { return Ok(WorkerProcess::default()) };
-        let environment = WorkerEnvironment::new(random_bytes()?, self.lock);
+        let environment = WorkerEnvironment::new(self.lock, ClaimDelivery::Standard)?;
         let identity = environment.identity(&format!("fencedlock-drill-{ordinal}"));
         let timing = Timing::new(duration, duration.mul_f64(0.7), self.lease_duration.mul_f64(0.1))
             .map_err(|error| format!("--lease-duration: {error}"))?;

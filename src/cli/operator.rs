@@ -120,11 +120,6 @@ fn election(namespace: String, name: String) -> Result<Election, Failure> {
     Ok(Election { namespace, name, identity, timing: Timing::default() })
 }
 
-/// Cryptographically secure random bytes.
-pub(super) fn random<const N: usize>() -> Result<[u8; N], Failure> {
-    crate::util::random::random_bytes().map_err(|message| Failure::Other(message.into()))
-}
-
 /// Binds a listener. The IPv6 wildcard address falls back to the IPv4 wildcard on hosts without IPv6.
 fn bind(address: SocketAddr) -> Result<TcpListener, Failure> {
     let any_v4 = SocketAddr::from(([0, 0, 0, 0], address.port()));

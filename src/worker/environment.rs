@@ -2,12 +2,15 @@
 
 use std::ffi::OsString;
 
+use parking_lot::Mutex;
+
 use crate::{
     api::{BoundaryType, FencedLock, GuardMode},
     backends::{mysql, postgres, redis},
     boundary::worker_command::{ClaimDelivery, WorkerCommand},
     client::{hold::Lock, redis::Password},
     epoch::{Epoch, Holder, claim::claim},
+    util::random::random_bytes,
 };
 
 /// The credentials of one worker process, and the types of its lock's boundaries.
@@ -17,22 +20,14 @@ pub(crate) struct WorkerEnvironment {
     boundaries: Vec<(BoundaryType, bool)>,
     delivery: ClaimDelivery,
     /// One folder per grant, so that a former owner's process never reads a later claim.
-    option_files: parking_lot::Mutex<Vec<tempfile::TempDir>>,
+    option_files: Mutex<Vec<tempfile::TempDir>>,
 }
 
 impl WorkerEnvironment {
-    /// Creates the credentials of a worker. `random` must be newly generated for each process.
-    pub(crate) fn new(random: [u8; 32], lock: &FencedLock) -> Self {
-        Self {
-            password: Password::new(random),
-            boundaries: boundaries(lock),
-            option_files: parking_lot::Mutex::default(),
-            delivery: ClaimDelivery::Standard,
-        }
-    }
-
-    pub(crate) fn with_delivery(self, delivery: ClaimDelivery) -> Self {
-        Self { delivery, ..self }
+    /// Generates the credentials of a worker. Fails if the random number generator does.
+    pub(crate) fn new(lock: &FencedLock, delivery: ClaimDelivery) -> Result<Self, &'static str> {
+        let password = Password::new(random_bytes()?);
+        Ok(Self { password, boundaries: boundaries(lock), delivery, option_files: Mutex::default() })
     }
 
     /// Takes account of boundaries that changed while the worker waited for the lock.

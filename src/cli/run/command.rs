@@ -105,8 +105,8 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         .map_err(|error| Failure::Other(error.to_string()))?;
     let (client, namespace) = args.cluster.connect().await?;
     let declared = read_lock(&client, &namespace, &args.lock).await?;
-    let mut environment =
-        WorkerEnvironment::new(operator::random()?, &declared).with_delivery(args.claim.delivery());
+    let mut environment = WorkerEnvironment::new(&declared, args.claim.delivery())
+        .map_err(|error| Failure::Other(error.into()))?;
     let lease = declared.spec.coordinator.lease.map(|lease| lease.name).ok_or_else(|| {
         Failure::Other(format!(
             "FencedLock {:?} has an external coordinator, so there is no Lease to acquire",
