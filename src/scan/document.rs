@@ -1,6 +1,6 @@
 //! Converts one document into the objects and findings that an audit needs.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ use crate::{
             survey::{Unread, UnreadKind},
         },
         inventory::Release,
-        source::SiteDeclaration,
+        source::{FileScan, SiteDeclaration},
     },
     findings::{Finding, Severity, catalogue as rule},
     manifests::{self, Chunk, ChunkContent, ParseProblem, Parsed},
@@ -55,6 +55,12 @@ pub(super) struct Extracted {
     pub(super) skipped: Vec<Unread>,
     /// Whether there was a Kubernetes object, related to locks or not.
     pub(super) has_objects: bool,
+    /// The calls in a source file.
+    pub(super) scan: Option<FileScan>,
+    /// The directory of a chart to render.
+    pub(super) chart: Option<PathBuf>,
+    /// A kustomization file to build.
+    pub(super) kustomization: Option<PathBuf>,
 }
 
 impl Extracted {
@@ -76,7 +82,9 @@ impl Extracted {
             ChunkContent::Unreadable(error) => {
                 extracted.report(chunk.file.clone(), chunk.line, rule::UNREADABLE_DOCUMENT.finds("", error));
             }
-            ChunkContent::Chart(_) | ChunkContent::Kustomization(_) | ChunkContent::OtherFile(_) => {}
+            ChunkContent::Chart(directory) => extracted.chart = Some(directory.clone()),
+            ChunkContent::Kustomization(file) => extracted.kustomization = Some(file.clone()),
+            ChunkContent::OtherFile(_) => {}
         }
         extracted
     }

@@ -5,14 +5,14 @@
 use std::{
     collections::{HashMap, HashSet},
     fs,
-    path::{Component, Path, PathBuf},
+    path::{Component, Path},
     sync::Arc,
 };
 
 use super::{
     document::Extracted,
     error::ScanError,
-    other_files::{self, OtherFile},
+    other_files,
     render::{self, Discovered, RenderOptions, Rendered},
 };
 use crate::{
@@ -36,14 +36,6 @@ pub(crate) struct ReadOptions<'a> {
     /// The patterns for source code, or `None` to skip it.
     pub(crate) patterns: Option<&'a Patterns>,
     pub(crate) render: RenderOptions<'a>,
-}
-
-/// The result of processing one chunk.
-enum Processed {
-    Extracted(Extracted),
-    Source(FileScan),
-    Chart(PathBuf),
-    Kustomization(PathBuf),
 }
 
 /// The objects and findings of one file, as written.
@@ -77,20 +69,15 @@ pub(crate) fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Proje
         hidden_directories: true,
     };
     let process = |chunk: Chunk| {
-        let processed = match &chunk.content {
-            ChunkContent::Chart(directory) => Processed::Chart(directory.clone()),
-            ChunkContent::Kustomization(file) => Processed::Kustomization(file.clone()),
-            ChunkContent::OtherFile(path) => match other_files::read(&chunk, path, options.patterns) {
-                OtherFile::Source(scan) => Processed::Source(scan),
-                OtherFile::Unread(extracted) => Processed::Extracted(extracted),
-            },
-            _ => Processed::Extracted(Extracted::from_chunk(&chunk, &namespace)),
+        let extracted = match &chunk.content {
+            ChunkContent::OtherFile(path) => other_files::read(&chunk, path, options.patterns),
+            _ => Extracted::from_chunk(&chunk, &namespace),
         };
-        (chunk.file, chunk.origin, processed)
+        (chunk.file, chunk.origin, extracted)
     };
     let mut gathered = Gathered::default();
-    manifests::read(paths, selection, process, |(name, origin, processed)| {
-        gathered.add(name, origin, processed);
+    manifests::read(paths, selection, process, |(name, origin, extracted)| {
+        gathered.add(name, origin, extracted);
     })?;
     let Gathered { files, manifest_files, scans, mut site_declarations, discovered, mut survey } = gathered;
     let directories: Vec<_> = paths.iter().map(Path::new).filter(|path| path.is_dir()).collect();
@@ -115,32 +102,21 @@ pub(crate) fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Proje
 }
 
 impl Gathered {
-    fn add(&mut self, name: Arc<str>, origin: FileOrigin, processed: Processed) {
-        match processed {
-            Processed::Source(scan) => self.scans.push(scan),
-            Processed::Chart(directory) => self.discovered.charts.push(directory),
-            Processed::Kustomization(file) => self.discovered.kustomizations.push(file),
-            Processed::Extracted(Extracted {
-                items,
-                site_declarations,
-                destinations,
-                deployed_paths,
-                skipped,
-                has_objects,
-            }) => {
-                self.site_declarations.extend(site_declarations);
-                self.discovered.destinations.extend(destinations);
-                self.discovered.deployed_paths.extend(deployed_paths);
-                self.survey.skipped.extend(skipped);
-                self.manifest_files.extend(has_objects.then(|| name.clone()));
-                match self.files.last_mut() {
-                    Some(file) if file.name == name => file.items.extend(items),
-                    _ if items.is_empty() => {}
-                    _ => {
-                        self.discovered.manifests.push(name.clone());
-                        self.files.push(WrittenFile { name, origin, items });
-                    }
-                }
+    fn add(&mut self, name: Arc<str>, origin: FileOrigin, extracted: Extracted) {
+        self.scans.extend(extracted.scan);
+        self.site_declarations.extend(extracted.site_declarations);
+        self.discovered.charts.extend(extracted.chart);
+        self.discovered.kustomizations.extend(extracted.kustomization);
+        self.discovered.destinations.extend(extracted.destinations);
+        self.discovered.deployed_paths.extend(extracted.deployed_paths);
+        self.survey.skipped.extend(extracted.skipped);
+        self.manifest_files.extend(extracted.has_objects.then(|| name.clone()));
+        match self.files.last_mut() {
+            Some(file) if file.name == name => file.items.extend(extracted.items),
+            _ if extracted.items.is_empty() => {}
+            _ => {
+                self.discovered.manifests.push(name.clone());
+                self.files.push(WrittenFile { name, origin, items: extracted.items });
             }
         }
     }

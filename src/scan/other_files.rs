@@ -9,7 +9,7 @@ use super::{
 use crate::{
     audit::{
         assess::survey::UnreadKind,
-        source::{self, FileScan, Patterns, SourceKind},
+        source::{self, Patterns, SourceKind},
     },
     manifests::{Chunk, chunk::FileOrigin, limits},
 };
@@ -39,11 +39,6 @@ const TEMPLATE_EXTENSIONS: &[&str] = &[
     "cue",
 ];
 
-pub(super) enum OtherFile {
-    Source(FileScan),
-    Unread(Extracted),
-}
-
 /// A file that the user names is read as a manifest, whatever its extension.
 pub(super) fn is_template(path: &Path, origin: FileOrigin) -> bool {
     let has_extension = |path: &Path, known: &[&str]| {
@@ -65,7 +60,7 @@ fn has_terraform_workload(text: &[u8]) -> bool {
 }
 
 /// Reads a file that one of the functions above selected.
-pub(super) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> OtherFile {
+pub(super) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> Extracted {
     let kind = path.file_name().and_then(|name| source::classify(Path::new(name)));
     let mut extracted = Extracted::default();
     let mut text = Vec::new();
@@ -76,9 +71,7 @@ pub(super) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> O
     };
     match kind.zip(patterns) {
         Some((SourceKind::Supported(language), patterns)) => match load() {
-            Ok(..=MAX_BYTES) => {
-                return OtherFile::Source(source::scan(patterns, language, &chunk.file, &text));
-            }
+            Ok(..=MAX_BYTES) => extracted.scan = Some(source::scan(patterns, language, &chunk.file, &text)),
             Ok(_) => {
                 extracted.skip(chunk, UnreadKind::SourceFile, limits::too_large("source file", MAX_BYTES));
             }
@@ -99,5 +92,5 @@ pub(super) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> O
             Err(error) => extracted.skip(chunk, UnreadKind::Template, error.to_string()),
         },
     }
-    OtherFile::Unread(extracted)
+    extracted
 }
