@@ -6,8 +6,7 @@ use super::{
     chunk::ChunkContent,
     error::ManifestError,
     parse::{ParseProblem, Parsed, parse},
-    read::read,
-    walk::{Exclude, Selection},
+    walk::{Exclude, Selection, read},
 };
 use crate::{
     api::{GROUP, WriteBoundary, WriteBoundarySpec},

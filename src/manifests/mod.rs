@@ -18,7 +18,6 @@ mod json;
 pub(crate) mod limits;
 mod parse;
 mod pool;
-mod read;
 mod split;
 mod walk;
 
@@ -26,5 +25,4 @@ pub(crate) use chunk::{Chunk, ChunkContent};
 pub(crate) use error::ManifestError;
 pub(crate) use git::repository_root;
 pub(crate) use parse::{ParseProblem, Parsed, options as yaml_options, parse, parse_value};
-pub(crate) use read::read;
-pub(crate) use walk::{Exclude, KUSTOMIZATION_FILES, Selection, display_name};
+pub(crate) use walk::{Exclude, KUSTOMIZATION_FILES, Selection, display_name, read};

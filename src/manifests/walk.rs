@@ -1,4 +1,4 @@
-//! Finds the manifest files under the given paths.
+//! Finds and reads the manifest files under the given paths. Start with [`read`].
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -18,7 +18,7 @@ use super::{
     git::IgnoreFiles,
     limits,
     parse::parse_value,
-    pool::ChunkSender,
+    pool::{self, ChunkSender},
     split::split,
 };
 
@@ -79,7 +79,22 @@ fn globs<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<GlobSet, Manifes
     Ok(set.build()?)
 }
 
-pub(super) fn walk_paths(
+/// Reads all documents at `paths`. Maps each chunk with `map` in parallel, and passes the results to
+/// `consume` in input order.
+///
+/// # Errors
+/// Fails if a path does not exist, if standard input or a named file has no document, or if a directory has
+/// no selected file. A file in a directory that cannot be opened yields an `Unreadable` chunk instead.
+pub(crate) fn read<T: Send>(
+    paths: &[String],
+    selection: Selection<'_>,
+    map: impl Fn(Chunk) -> T + Sync,
+    consume: impl FnMut(T),
+) -> Result<(), ManifestError> {
+    pool::run(|sender| walk_paths(paths, selection, sender), map, consume)
+}
+
+fn walk_paths(
     paths: &[String],
     selection: Selection<'_>,
     sender: &mut ChunkSender,
