@@ -133,7 +133,7 @@ fn without_tags(text: &str) -> Option<String> {
     String::from_utf8(untagged).ok().filter(|untagged| untagged != text)
 }
 
-fn count_lines(bytes: &[u8]) -> u32 {
+pub(super) fn count_lines(bytes: &[u8]) -> u32 {
     u32::try_from(memchr::memchr_iter(b'\n', bytes).count()).unwrap_or(u32::MAX)
 }
 

@@ -15,6 +15,7 @@ use super::{
     error::ManifestError,
     json::JsonScanner,
     limits,
+    parse::count_lines,
     pool::ChunkSender,
 };
 
@@ -52,58 +53,45 @@ pub(super) fn split(
     sender: &mut ChunkSender,
 ) -> Result<(), ManifestError> {
     let failed = |source| ManifestError::Io { path: file.to_string(), source };
+    let mut splitter = Splitter {
+        file,
+        origin,
+        sender,
+        text: Vec::new(),
+        start: 1,
+        line: 1,
+        items: None,
+        is_list: false,
+        head: Vec::new(),
+        json: JsonScanner::default(),
+        is_oversized: false,
+    };
     let mut byte_order_mark = Vec::new();
     input.by_ref().take(2).read_to_end(&mut byte_order_mark).map_err(failed)?;
     let unit = match byte_order_mark.as_slice() {
         [0xff, 0xfe] => u16::from_le_bytes,
         [0xfe, 0xff] => u16::from_be_bytes,
-        _ => return split_utf8(io::Cursor::new(byte_order_mark).chain(input), file, origin, sender),
+        _ => return split_utf8(io::Cursor::new(byte_order_mark).chain(input), splitter).map_err(failed),
     };
     // UTF-16, as PowerShell writes it.
     let mut wide = Vec::new();
     input.take(limits::DOCUMENT_BYTES as u64 + 1).read_to_end(&mut wide).map_err(failed)?;
     if wide.len() > limits::DOCUMENT_BYTES {
         let head = wide.into_iter().filter(|byte| *byte != 0).take(HEAD_BYTES).collect();
-        let content =
-            ChunkContent::TooLarge(head, limits::too_large("UTF-16 file", limits::DOCUMENT_BYTES as u64));
-        sender.send(Chunk { file: file.clone(), line: 1, content, origin });
+        let message = limits::too_large("UTF-16 file", limits::DOCUMENT_BYTES as u64);
+        splitter.send_chunk(ChunkContent::TooLarge(head, message));
         return Ok(());
     }
     let units: Vec<u16> = wide.as_chunks().0.iter().map(|bytes| unit(*bytes)).collect();
-    split_utf8(String::from_utf16_lossy(&units).as_bytes(), file, origin, sender)
+    split_utf8(String::from_utf16_lossy(&units).as_bytes(), splitter).map_err(failed)
 }
 
-fn split_utf8(
-    mut input: impl BufRead,
-    file: &Arc<str>,
-    origin: FileOrigin,
-    sender: &mut ChunkSender,
-) -> Result<(), ManifestError> {
-    let text = Vec::new();
-    let json = JsonScanner::default();
-    let mut splitter = Splitter {
-        file,
-        origin,
-        sender,
-        text,
-        start: 1,
-        line: 1,
-        items: None,
-        is_list: false,
-        head: Vec::new(),
-        json,
-        is_oversized: false,
-    };
+fn split_utf8(mut input: impl BufRead, mut splitter: Splitter<'_>) -> io::Result<()> {
     let mut part = Vec::new();
     let mut begins = true;
     loop {
         part.clear();
-        let read = input
-            .by_ref()
-            .take(MAX_READ_BYTES)
-            .read_until(b'\n', &mut part)
-            .map_err(|source| ManifestError::Io { path: file.to_string(), source })?;
-        if read == 0 {
+        if input.by_ref().take(MAX_READ_BYTES).read_until(b'\n', &mut part)? == 0 {
             splitter.end_document(0);
             return Ok(());
         }
@@ -170,13 +158,12 @@ impl Splitter<'_> {
 
     fn send(&mut self, text: Vec<u8>) {
         if text.iter().any(|byte| !byte.is_ascii_whitespace()) {
-            self.sender.send(Chunk {
-                file: self.file.clone(),
-                line: self.start,
-                content: ChunkContent::Document(text),
-                origin: self.origin,
-            });
+            self.send_chunk(ChunkContent::Document(text));
         }
+    }
+
+    fn send_chunk(&mut self, content: ChunkContent) {
+        self.sender.send(Chunk { file: self.file.clone(), line: self.start, content, origin: self.origin });
     }
 
     /// Bounds the buffer: splits a large JSON List after its last complete item, and discards any other
@@ -185,12 +172,7 @@ impl Splitter<'_> {
         if self.text.len() > limits::DOCUMENT_BYTES {
             let message = limits::too_large("document", limits::DOCUMENT_BYTES as u64);
             let content = ChunkContent::TooLarge(self.text[..HEAD_BYTES].to_vec(), message);
-            self.sender.send(Chunk {
-                file: self.file.clone(),
-                line: self.start,
-                content,
-                origin: self.origin,
-            });
+            self.send_chunk(content);
             self.is_oversized = true;
         }
         if self.is_oversized {
@@ -226,9 +208,7 @@ impl Splitter<'_> {
             let head = std::mem::take(&mut self.head);
             self.end_document(0);
             // Adjust the start line for the prepended header, which is not in the file.
-            let header_lines = u32::try_from(memchr::memchr_iter(b'\n', &head).count())
-                .unwrap_or(u32::MAX)
-                .saturating_add(1);
+            let header_lines = count_lines(&head).saturating_add(1);
             (self.start, self.items, self.is_list) = (self.line.saturating_sub(header_lines), items, true);
             self.text.extend_from_slice(&head);
             self.text.extend_from_slice(b"items:\n");
