@@ -25,6 +25,8 @@ use crate::{
 };
 
 pub(super) type ByName<T> = BTreeMap<(Arc<str>, Arc<str>), T>;
+pub(super) type Locks = ByName<Box<Declared<LockObject>>>;
+pub(super) type Boundaries = ByName<Box<Declared<BoundaryObject>>>;
 
 /// The facts about one boundary of type ServiceAccount.
 pub(super) struct FencedAccount {
@@ -53,11 +55,7 @@ struct AccountDeclaration<'a> {
 }
 
 impl FencedAccounts {
-    pub(super) fn new(
-        locks: &ByName<Box<Declared<LockObject>>>,
-        boundaries: &ByName<Box<Declared<BoundaryObject>>>,
-        inventory: &Inventory,
-    ) -> Self {
+    pub(super) fn new(locks: &Locks, boundaries: &Boundaries, inventory: &Inventory) -> Self {
         let specs =
             boundaries.iter().filter_map(|(name, boundary)| Some((name, &boundary.object.as_ref()?.spec)));
         let declarations: Vec<_> = specs
@@ -86,11 +84,7 @@ impl FencedAccounts {
 }
 
 impl<'a> AccountDeclaration<'a> {
-    fn new(
-        namespace: &Arc<str>,
-        spec: &'a WriteBoundarySpec,
-        locks: &'a ByName<Box<Declared<LockObject>>>,
-    ) -> Option<Self> {
+    fn new(namespace: &Arc<str>, spec: &'a WriteBoundarySpec, locks: &'a Locks) -> Option<Self> {
         let name = spec.service_account.as_ref()?.name.as_str();
         let lock = locks.get(&(namespace.clone(), spec.lock_ref.name.as_str().into()))?;
         let lease = lock.object.as_ref()?.spec.coordinator.lease.as_ref()?;

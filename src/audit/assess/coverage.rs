@@ -5,10 +5,7 @@ use std::{cell::LazyCell, collections::HashMap, sync::Arc};
 
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
-use super::{
-    accounts::{ByName, FencedAccounts, qualified},
-    read::{BoundaryObject, Declared, LockObject},
-};
+use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
 use crate::{
     api::{Coverage, KeyFences},
     audit::inventory::Inventory,
@@ -83,11 +80,7 @@ impl Coverages {
     }
 
     /// The results that the operator recorded.
-    pub(super) fn recorded(
-        locks: &ByName<Box<Declared<LockObject>>>,
-        boundaries: &ByName<Box<Declared<BoundaryObject>>>,
-        checked_at: ByName<Timestamp>,
-    ) -> Self {
+    pub(super) fn recorded(locks: &Locks, boundaries: &Boundaries, checked_at: ByName<Timestamp>) -> Self {
         let warnings = locks.iter().filter_map(|(name, lock)| {
             let conditions: Vec<_> =
                 recorded::warnings(lock.object.as_ref()?.status.as_ref()?).cloned().collect();
@@ -111,8 +104,8 @@ impl Coverages {
     /// Evaluates the ServiceAccount boundaries, and the Kubernetes boundaries whose workers have RBAC in the
     /// manifests. Manifests contain no proofs, so another lock's guard counts if it is declared to enforce.
     pub(super) fn evaluate(
-        locks: &ByName<Box<Declared<LockObject>>>,
-        boundaries: &ByName<Box<Declared<BoundaryObject>>>,
+        locks: &Locks,
+        boundaries: &Boundaries,
         accounts: &FencedAccounts,
         inventory: &Inventory,
     ) -> Self {

@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, HashMap, HashSet, btree_map::Entry};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    accounts::FencedAccounts,
+    accounts::{Boundaries, FencedAccounts, Locks},
     cluster::{ClusterFacts, StatusTimes},
     coverage::Coverages,
     lookup::{DeclarationIndex, NamespacedName},
-    read::{AuditItem, BoundaryObject, Declared, LockObject, SpecAndStatus},
+    read::{AuditItem, Declared, LockObject, SpecAndStatus},
     run_commands,
     verdicts::{assess_boundary, assess_lock, record_findings},
 };
@@ -40,8 +40,8 @@ pub use super::{
 #[derive(Debug, Default)]
 pub struct AuditInput {
     scope: Option<String>,
-    locks: BTreeMap<NamespacedName, Box<Declared<LockObject>>>,
-    boundaries: BTreeMap<NamespacedName, Box<Declared<BoundaryObject>>>,
+    locks: Locks,
+    boundaries: Boundaries,
     inventory: Inventory,
     findings: Vec<LocatedFinding>,
     cluster: ClusterFacts,

@@ -8,7 +8,7 @@ use std::{
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{
-    accounts::{FencedAccount, FencedAccounts},
+    accounts::{Boundaries, FencedAccount, FencedAccounts, Locks},
     coverage::Coverages,
     read::{BoundaryObject, Declared, LockObject},
     shared_tables,
@@ -44,8 +44,8 @@ pub(super) type NamespacedName = (Arc<str>, Arc<str>);
 
 /// Lookup indexes over the declared locks and boundaries.
 pub(super) struct DeclarationIndex<'a> {
-    pub(super) locks: &'a BTreeMap<NamespacedName, Box<Declared<LockObject>>>,
-    pub(super) boundaries: &'a BTreeMap<NamespacedName, Box<Declared<BoundaryObject>>>,
+    pub(super) locks: &'a Locks,
+    pub(super) boundaries: &'a Boundaries,
     coverages: &'a Coverages,
     pub(super) accounts: &'a FencedAccounts,
     by_lock: HashMap<(&'a str, &'a str), Vec<&'a NamespacedName>>,
@@ -67,8 +67,8 @@ fn targets<'a>(namespace: &'a str, spec: &'a WriteBoundarySpec) -> impl Iterator
 
 impl<'a> DeclarationIndex<'a> {
     pub(super) fn new(
-        locks: &'a BTreeMap<NamespacedName, Box<Declared<LockObject>>>,
-        boundaries: &'a BTreeMap<NamespacedName, Box<Declared<BoundaryObject>>>,
+        locks: &'a Locks,
+        boundaries: &'a Boundaries,
         coverages: &'a Coverages,
         accounts: &'a FencedAccounts,
         options: &'a AuditOptions,

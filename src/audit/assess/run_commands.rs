@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
-    accounts::ByName,
-    read::{BoundaryObject, Declared, LockObject},
+    accounts::{Boundaries, ByName, Locks},
+    read::{Declared, LockObject},
     verdicts::record_findings,
 };
 use crate::{
@@ -16,13 +16,11 @@ use crate::{
     findings::{Finding, catalogue as rule, object::LocatedFinding},
 };
 
-type Locks = ByName<Box<Declared<LockObject>>>;
-
 /// Records the findings, and adds each workload to the declarations of the locks that it runs under.
 pub(super) fn check(
     inventory: &Inventory,
     locks: &Locks,
-    boundaries: &ByName<Box<Declared<BoundaryObject>>>,
+    boundaries: &Boundaries,
     declared: &mut Declarations,
     now: Timestamp,
     recorded: &mut Vec<LocatedFinding>,
@@ -60,7 +58,7 @@ pub(super) fn check(
 /// The locks on a Lease with an enforcing guard that gets its claim or login from the worker.
 fn locks_that_need_a_claim<'a>(
     locks: &'a Locks,
-    boundaries: &ByName<Box<Declared<BoundaryObject>>>,
+    boundaries: &Boundaries,
 ) -> ByName<&'a Declared<LockObject>> {
     let needing = boundaries.iter().filter_map(|((namespace, _), boundary)| {
         let spec = &boundary.object.as_ref()?.spec;
