@@ -146,18 +146,9 @@ impl AuditInput {
         // These take most of the memory and are no longer needed.
         drop((boundaries, locks));
         let detected = inventory.detect(&declared, options.is_cluster);
-        for (object, place, suppressions, finding) in detected.findings {
+        let undeclared = detected.unclassified.iter().map(|lock| lock.locate(lock.finding()));
+        for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
             record_findings(&mut result.findings, &object, &place, &suppressions, options.now, [finding]);
-        }
-        for lock in &detected.unclassified {
-            record_findings(
-                &mut result.findings,
-                &lock.object,
-                &lock.place,
-                &lock.suppressions,
-                options.now,
-                [lock.finding()],
-            );
         }
         result.unclassified = detected.unclassified;
         result.classified = detected.classified;

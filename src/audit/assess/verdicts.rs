@@ -112,19 +112,13 @@ pub(super) fn assess_lock(
     options: &AuditOptions,
     result: &mut Assessment,
 ) -> Option<Fencing> {
+    let Declared { id, place, suppressions, .. } = declared;
     let Some(lock) = &declared.object else {
         let findings = declared.findings.iter().cloned().chain(downgrade_finding(name, declared, index));
-        record_findings(
-            &mut result.findings,
-            &declared.id,
-            &declared.place,
-            &declared.suppressions,
-            options.now,
-            findings,
-        );
+        record_findings(&mut result.findings, id, place, suppressions, options.now, findings);
         result.locks.push(EvaluatedLock {
-            id: declared.id.clone(),
-            place: declared.place.clone(),
+            id: id.clone(),
+            place: place.clone(),
             class: declared.class,
             lease: declared.lease.clone(),
             judged: invalid_verdict(declared),
@@ -177,17 +171,10 @@ pub(super) fn assess_lock(
         is_cluster: options.is_cluster,
     }));
     findings.extend(downgrade_finding(name, declared, index));
-    record_findings(
-        &mut result.findings,
-        &declared.id,
-        &declared.place,
-        &declared.suppressions,
-        options.now,
-        findings,
-    );
+    record_findings(&mut result.findings, id, place, suppressions, options.now, findings);
     result.locks.push(EvaluatedLock {
-        id: declared.id.clone(),
-        place: declared.place.clone(),
+        id: id.clone(),
+        place: place.clone(),
         class: Some(spec.class),
         lease: declared.lease.clone(),
         judged: evaluation,
@@ -354,12 +341,6 @@ pub(super) fn assess_boundary(
             soon: options.soon,
         }));
     }
-    record_findings(
-        findings,
-        &declared.id,
-        &declared.place,
-        &declared.suppressions,
-        options.now,
-        own_findings,
-    );
+    let Declared { id, place, suppressions, .. } = declared;
+    record_findings(findings, id, place, suppressions, options.now, own_findings);
 }

@@ -159,11 +159,8 @@ impl Inventory {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
             for mut election in locks.elections {
-                let found = &election.lock;
-                let locate = |finding| {
-                    (found.object.clone(), found.place.clone(), found.suppressions.clone(), finding)
-                };
-                result.findings.extend(std::mem::take(&mut election.findings).into_iter().map(locate));
+                let findings = std::mem::take(&mut election.findings).into_iter();
+                result.findings.extend(findings.map(|finding| election.lock.locate(finding)));
                 if workload.is_owned {
                     others.push(election.lock);
                 } else {
@@ -172,23 +169,13 @@ impl Inventory {
             }
             others.extend(locks.others);
             roles.extend(locks.roles.into_iter().map(|role| (workload, role)));
-            let locate = |suppressions: &[Suppression], finding| {
-                (workload.reported_id().clone(), workload.place.clone(), suppressions.to_vec(), finding)
-            };
             let concurrency =
                 locks.findings.into_iter().chain(volumes::concurrent_writer_findings(workload, &claims));
-            result.findings.extend(concurrency.map(|finding| locate(&workload.suppressions, finding)));
-            result
-                .findings
-                .extend(workload.suppression_errors.iter().map(|finding| locate(&[], finding.clone())));
+            let findings = concurrency.chain(workload.suppression_errors.iter().cloned());
+            result.findings.extend(findings.map(|finding| workload.locate(finding)));
         }
         for (workload, finding) in related::findings(&roles, &self.workloads) {
-            result.findings.push((
-                workload.reported_id().clone(),
-                workload.place.clone(),
-                workload.suppressions.clone(),
-                finding,
-            ));
+            result.findings.push(workload.locate(finding));
         }
         drop(roles);
         drop(self.workloads);

@@ -64,6 +64,9 @@ pub struct DetectedLock {
     pub suppressions: Vec<Suppression>,
 }
 
+/// A finding with its object, source location and suppressions.
+pub(in crate::audit) type ObjectFinding = (ObjectId, SourceLocation, Vec<Suppression>, Finding);
+
 /// Whether a rule reports undeclared locks.
 pub fn is_undeclared(rule: &Rule) -> bool {
     [
@@ -76,19 +79,14 @@ pub fn is_undeclared(rule: &Rule) -> bool {
 }
 
 impl DetectedLock {
-    fn rule(&self) -> &'static Rule {
-        match self.form {
-            LockMechanism::Election { .. } | LockMechanism::Elsewhere { .. } => {
-                &catalogue::UNCLASSIFIED_LEADER_ELECTION
-            }
-            LockMechanism::Lease { .. } => &catalogue::UNCLASSIFIED_LEASE,
-            LockMechanism::Single(_) => &catalogue::UNFENCED_SINGLETON,
-        }
+    /// Attributes a finding to the lock's object.
+    pub(in crate::audit) fn locate(&self, finding: Finding) -> ObjectFinding {
+        (self.object.clone(), self.place.clone(), self.suppressions.clone(), finding)
     }
 
     /// Returns the finding that reports this lock as undeclared.
     pub fn finding(&self) -> Finding {
-        let (about, message) = match &self.form {
+        let (container, message) = match &self.form {
             LockMechanism::Election { container, lease, namespace, shown_by } => {
                 let on = lease.as_ref().map_or_else(
                     || " on a Lease whose name is not in the manifest".into(),
@@ -101,7 +99,7 @@ impl DetectedLock {
                      generates both)",
                     describe_container(container)
                 );
-                (container.clone(), message)
+                (container, message)
             }
             LockMechanism::Elsewhere { container, system, name, namespace, token, shown_by } => {
                 let action = match (namespace, name) {
@@ -122,12 +120,14 @@ impl DetectedLock {
                      class",
                     describe_container(container)
                 );
-                (container.clone(), message)
+                (container, message)
             }
             LockMechanism::Lease { seen } => return leases::unclassified(seen),
-            LockMechanism::Single(single) => (single.key().to_owned(), single.message()),
+            LockMechanism::Single(single) => {
+                return catalogue::UNFENCED_SINGLETON.finds(single.key(), single.message());
+            }
         };
-        self.rule().finds(about, message)
+        catalogue::UNCLASSIFIED_LEADER_ELECTION.finds(container, message)
     }
 }
 

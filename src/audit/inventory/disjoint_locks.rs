@@ -3,13 +3,10 @@
 //! Start with [`findings`].
 
 use super::{
-    detected_lock::{DetectedLock, LockMechanism},
+    detected_lock::{DetectedLock, LockMechanism, ObjectFinding},
     elections::DetectedElection,
 };
-use crate::{
-    audit::assess::{ObjectId, SourceLocation},
-    findings::{Finding, catalogue as rule, suppress::Suppression},
-};
+use crate::findings::catalogue as rule;
 
 /// A container that acquires a lock stored in a Kubernetes object.
 #[derive(Clone, Copy)]
@@ -51,9 +48,7 @@ enum WorkKey<'a> {
 }
 
 /// Reports each workload whose lock differs from that of the first workload in its group.
-pub(super) fn findings(
-    elections: &[DetectedElection],
-) -> Vec<(ObjectId, SourceLocation, Vec<Suppression>, Finding)> {
+pub(super) fn findings(elections: &[DetectedElection]) -> Vec<ObjectFinding> {
     let mut all: Vec<(WorkKey<'_>, LockUser<'_>)> = Vec::new();
     for DetectedElection { lock: detected, cluster_wide_application: for_whole_cluster, .. } in elections {
         let Some(owner @ LockUser { lock: (_, namespace, name), .. }) = LockUser::from_detected(detected)
@@ -90,13 +85,7 @@ pub(super) fn findings(
                 first.detected.object,
                 first.describe_lock(),
             );
-            let DetectedLock { object, place, suppressions, .. } = other.detected;
-            findings.push((
-                object.clone(),
-                place.clone(),
-                suppressions.clone(),
-                rule::LOCKS_DO_NOT_EXCLUDE.finds(other.container, message),
-            ));
+            findings.push(other.detected.locate(rule::LOCKS_DO_NOT_EXCLUDE.finds(other.container, message)));
         }
     }
     findings

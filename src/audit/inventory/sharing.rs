@@ -5,14 +5,11 @@
 
 use super::{
     declarations::Declarations,
-    detected_lock::{DetectedLock, LockMechanism},
+    detected_lock::{DetectedLock, LockMechanism, ObjectFinding},
     elections::DetectedElection,
     timing::{self, ElectionDeadlines},
 };
-use crate::{
-    audit::assess::{ObjectId, SourceLocation},
-    findings::{Finding, catalogue as rule, suppress::Suppression},
-};
+use crate::findings::catalogue as rule;
 
 /// A container that elects on a Lease whose name is known.
 struct LeaseCandidate<'a> {
@@ -38,10 +35,7 @@ impl<'a> LeaseCandidate<'a> {
 
 /// Reports every workload on a Lease except the first, in the format of [`super::InventoryResult::findings`].
 /// Workloads named by a lock on that Lease share it intentionally.
-pub(super) fn findings(
-    elections: &[DetectedElection],
-    declared: &Declarations,
-) -> Vec<(ObjectId, SourceLocation, Vec<Suppression>, Finding)> {
+pub(super) fn findings(elections: &[DetectedElection], declared: &Declarations) -> Vec<ObjectFinding> {
     let mut all: Vec<LeaseCandidate<'_>> =
         elections.iter().filter_map(LeaseCandidate::from_election).collect();
     all.sort_by(|a, b| (a.lease(), &a.detected.object).cmp(&(b.lease(), &b.detected.object)));
@@ -71,10 +65,7 @@ pub(super) fn findings(
             let early_takeover = longest.and_then(|other| {
                 timing::check_shared_lease(container, *times, lease, &other.detected.object, other.times)
             });
-            let locate = |finding| {
-                (detected.object.clone(), detected.place.clone(), detected.suppressions.clone(), finding)
-            };
-            findings.extend(shares.into_iter().chain(early_takeover).map(locate));
+            findings.extend(shares.into_iter().chain(early_takeover).map(|finding| detected.locate(finding)));
         }
     }
     findings

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::{
     concurrency::{self, PodConcurrency},
     container::{ParsedContainer, PodContext, parse_container},
+    detected_lock::ObjectFinding,
     relation::{self, Labels, Relation},
     run_command::RunLock,
     singleton::{self, Single},
@@ -81,6 +82,11 @@ impl Workload {
     /// The object that findings about this workload name.
     pub(super) fn reported_id(&self) -> &ObjectId {
         self.inferred_from.as_ref().map_or(&self.id, |inferred| &inferred.release)
+    }
+
+    /// Attributes a finding to the workload.
+    pub(super) fn locate(&self, finding: Finding) -> ObjectFinding {
+        (self.reported_id().clone(), self.place.clone(), self.suppressions.clone(), finding)
     }
 
     /// The locks that its containers acquire with `fencedlock run`.
