@@ -107,14 +107,14 @@ impl<'a> AccountDeclaration<'a> {
         let lease = self.lock.lease.as_deref();
         let effects = external_effects(&usage.images, lease);
         let mut limits = service_account::limits(self.spec, &effects, has_external);
-        limits.extend(account_limits(&workers.rules(&self.account)));
+        limits.extend(account_limits(&workers.rbac.write_rules(&self.account)));
         let controllers = catalog().controllers(&usage.images, lease);
         let account = qualified(&self.account);
         let lock = self.lock_name();
         FencedAccount {
             key: self.account.clone(),
             enrolment: format!("{{serviceAccount: {account}, lock: {lock}}}"),
-            is_enrolled: workers.is_enrolled(&account, &lock),
+            is_enrolled: workers.rbac.is_enrolled(&account, &lock),
             obstacle: self
                 .wrong_account(workers)
                 .or_else(|| shared(&account, "elections", &usage.elections))

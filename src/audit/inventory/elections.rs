@@ -317,9 +317,8 @@ fn election_mechanism(
     let last = |what| setting(what)?.value.clone().filter(|value| !value.is_empty() && !value.contains('$'));
     // With several Leases, a generic name setting cannot be attributed to one of them.
     let has_one_lease = resolved.locks.iter().filter(|lock| lock.kind == "Lease").count() <= 1;
-    let only_writable = writable
-        .filter(|writable| writable.names.len() == 1)
-        .and_then(|writable| writable.names.first().cloned());
+    let only_writable =
+        writable.filter(|writable| writable.len() == 1).and_then(|writable| writable.first().cloned());
     let generic_setting = |what| has_one_lease.then(|| last(what)).flatten();
     // An application-specific setting takes precedence over a generic one.
     let named = |defined: Option<&ResolvedName>, generic: Option<String>| match defined {

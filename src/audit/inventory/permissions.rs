@@ -59,50 +59,37 @@ pub struct Binding {
 }
 
 pub(super) fn parse_role(value: &Value, id: &ObjectId) -> Option<Rights> {
-    let mut names = BTreeSet::new();
-    let mut writes = false;
-    let mut any = false;
-    for rule in value.get("rules").and_then(Value::as_array).into_iter().flatten() {
-        let has = |field: &str, wanted: &[&str]| strings(rule, field).any(|text| wanted.contains(&text));
-        // A wildcard group or resource is no evidence of an election.
-        if !has("apiGroups", &["coordination.k8s.io"])
-            || !has("resources", &["leases"])
-            || !has("verbs", &["update", "patch", "create", "*"])
-        {
-            continue;
-        }
-        // The `create` verb alone does not allow renewing a Lease.
-        let renews = has("verbs", &["update", "patch", "*"]);
-        writes |= renews;
-        if renews {
-            names.extend(strings(rule, "resourceNames").map(str::to_owned));
-            any |= strings(rule, "resourceNames").next().is_none();
-        }
-    }
-    if any {
-        names.clear();
-    }
-    let selectors = value
-        .pointer("/aggregationRule/clusterRoleSelectors")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
+    let rules = || value["rules"].as_array().into_iter().flatten();
+    let renewing: Vec<_> = rules().filter_map(renewable_leases).collect();
+    let is_unrestricted = renewing.iter().any(BTreeSet::is_empty);
+    let leases = (!renewing.is_empty())
+        .then(|| if is_unrestricted { BTreeSet::new() } else { renewing.into_iter().flatten().collect() });
+    let selectors = value["aggregationRule"]["clusterRoleSelectors"].as_array().into_iter().flatten();
     let aggregates: Vec<_> = selectors
         .map(|selector| labels(selector.get("matchLabels")))
         .filter(|labels| !labels.is_empty())
         .collect();
-    let rules = value.get("rules").and_then(Value::as_array).into_iter().flatten();
-    let write_rules: Box<[_]> = rules
+    let write_rules: Box<[_]> = rules()
         .filter_map(|rule| rbac::PolicyRule::deserialize(rule).ok())
         .filter(|rule| grants_writes(rule) || rule.verbs.iter().any(|verb| verb.starts_with("impersonate")))
         .collect();
-    (writes || !write_rules.is_empty() || !aggregates.is_empty()).then(|| Rights {
+    (leases.is_some() || !write_rules.is_empty() || !aggregates.is_empty()).then(|| Rights {
         write_rules,
         role: role_key(id),
-        leases: writes.then_some(names),
+        leases,
         labels: labels(value.pointer("/metadata/labels")),
         aggregates,
     })
+}
+
+/// The names of the Leases that a rule allows renewing, in the format of [`Rights::leases`].
+fn renewable_leases(rule: &Value) -> Option<BTreeSet<String>> {
+    let has = |field: &str, wanted: &[&str]| strings(rule, field).any(|text| wanted.contains(&text));
+    // A wildcard group or resource is no evidence of an election, and `create` does not allow renewing.
+    let renews = has("apiGroups", &["coordination.k8s.io"])
+        && has("resources", &["leases"])
+        && has("verbs", &["update", "patch", "*"]);
+    renews.then(|| strings(rule, "resourceNames").map(str::to_owned).collect())
 }
 
 fn role_key(id: &ObjectId) -> RoleKey {
@@ -156,7 +143,7 @@ static WRITE_EVERYTHING: LazyLock<rbac::PolicyRule> = LazyLock::new(|| {
 
 /// The collected roles and bindings.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ManifestRbac {
+pub(in crate::audit) struct ManifestRbac {
     roles: BTreeMap<RoleKey, Rights>,
     bindings: Vec<Binding>,
 }
@@ -166,10 +153,7 @@ const MAX_LEASE_NAMES: usize = 2;
 
 /// The names of the Leases that an account may write, if restricted. At most [`MAX_LEASE_NAMES`] per bound
 /// role.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct WritableLeases {
-    pub(super) names: BTreeSet<String>,
-}
+pub(super) type WritableLeases = BTreeSet<String>;
 
 /// The Lease write permissions of all ServiceAccounts.
 #[derive(Debug, Default)]
@@ -205,7 +189,7 @@ impl ManifestRbac {
     }
 
     /// Whether the chart enrols `account` for `lock`. `None` if the input does not include the chart.
-    pub(super) fn is_enrolled(&self, account: &str, lock: &str) -> Option<bool> {
+    pub(in crate::audit) fn is_enrolled(&self, account: &str, lock: &str) -> Option<bool> {
         let mut from_chart = self.bindings.iter().filter(|binding| binding.is_from_chart).peekable();
         from_chart.peek()?;
         Some(
@@ -234,8 +218,8 @@ impl ManifestRbac {
         roles
     }
 
-    /// The write rules that are bound to an account, each with the namespace of its binding.
-    pub(super) fn write_rules(
+    /// The write and impersonation rules of an account, each with the namespace of its binding.
+    pub(in crate::audit) fn write_rules(
         &self,
         (namespace, name): &AccountKey,
     ) -> Vec<(Option<&str>, &rbac::PolicyRule)> {
@@ -314,7 +298,7 @@ impl ManifestRbac {
                     }
                     None => resolved.namespace_wide.entry(namespace.clone()).or_default(),
                 };
-                writable.names.extend(names.iter().cloned());
+                writable.extend(names.iter().cloned());
             }
         }
         for account in resolved.by_account.keys() {

@@ -5,8 +5,6 @@ use std::{
     sync::Arc,
 };
 
-use k8s_openapi::api::rbac::v1::PolicyRule;
-
 use super::{
     config::ConfigMaps,
     declarations::parse_workload_ref,
@@ -32,7 +30,7 @@ pub(in crate::audit) struct AccountUsage {
 
 /// The ServiceAccounts of the workloads, indexed in the ways that a FencedLock refers to them.
 pub(in crate::audit) struct WorkerAccounts<'a> {
-    rbac: &'a ManifestRbac,
+    pub(in crate::audit) rbac: &'a ManifestRbac,
     /// By the namespace and name of a Lease that the workload elects on, or that its account may renew by
     /// name.
     by_lease: BTreeMap<(Arc<str>, String), BTreeSet<AccountKey>>,
@@ -91,16 +89,6 @@ impl<'a> WorkerAccounts<'a> {
         static UNUSED: AccountUsage =
             AccountUsage { workloads: Vec::new(), images: Vec::new(), elections: BTreeSet::new() };
         self.usage.get(account).unwrap_or(&UNUSED)
-    }
-
-    /// The account's write and impersonation rules, each with the namespace of its binding.
-    pub(in crate::audit) fn rules(&self, account: &AccountKey) -> Vec<(Option<&str>, &PolicyRule)> {
-        self.rbac.write_rules(account)
-    }
-
-    /// Whether the chart enrols `account` for `lock`. `None` if the input does not include the chart.
-    pub(in crate::audit) fn is_enrolled(&self, account: &str, lock: &str) -> Option<bool> {
-        self.rbac.is_enrolled(account, lock)
     }
 
     /// The workload that elects on a detected Lease, if its pod template is in the input.
