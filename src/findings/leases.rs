@@ -1,7 +1,7 @@
 //! Identifies the Leases that serve as locks, and the applications that they belong to.
 
 use k8s_openapi::jiff::{Timestamp, civil, tz};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::{
     Finding, catalogue,
@@ -45,11 +45,7 @@ pub fn is_lock<'a>(
 /// Parses a Lease. Returns `None` if it is not an application's lock.
 pub fn lease(value: &Value, id: &ObjectId, place: &SourceLocation) -> Option<LeaseSummary> {
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
-    let labels = value
-        .pointer("/metadata/labels")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flat_map(|labels| labels.keys());
+    let labels = value["metadata"]["labels"].as_object().into_iter().flat_map(Map::keys);
     if !is_lock(&id.namespace, labels.map(String::as_str), text("/metadata/ownerReferences/0/kind")) {
         return None;
     }

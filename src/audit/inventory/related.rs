@@ -1,6 +1,6 @@
 //! Evaluates workloads together with the objects that scale, copy or serve them.
 
-use std::collections::{HashMap, hash_map::Entry};
+use std::collections::HashMap;
 
 use super::{concurrency::PodConcurrency, relation::Relation, workload::Workload};
 use crate::{
@@ -62,10 +62,8 @@ pub(super) fn findings<'a>(
     for (workload, ContainerRole { container, kind }) in roles {
         match kind {
             RoleKind::Single(SingleInstance { system, consequence, .. }, backend) => {
-                let first = match first_copies.entry((&workload.id.namespace, *system, *backend)) {
-                    Entry::Vacant(vacant) => *vacant.insert(&workload.id),
-                    Entry::Occupied(first) => *first.get(),
-                };
+                let key = (&workload.id.namespace, *system, *backend);
+                let first = *first_copies.entry(key).or_insert(&workload.id);
                 if *first != workload.id {
                     let message = format!(
                         "container {container:?} ({system}) must run as a single instance, but {first} runs it \

@@ -78,37 +78,22 @@ impl Single {
 
 /// The access modes of a volume claim.
 pub(super) fn access_modes(claim: &Value) -> impl Iterator<Item = &str> {
-    claim
-        .pointer("/spec/accessModes")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
+    claim["spec"]["accessModes"].as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
 pub(super) fn detect(value: &Value, kind: &str) -> Vec<Single> {
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
+    let spec = &value["spec"];
     let has_mode = |claim: &Value| access_modes(claim).any(|mode| mode == "ReadWriteOncePod");
-    let mut singles = Vec::new();
-    match kind {
-        _ if text("/spec/concurrencyPolicy") == Some("Forbid") => singles.push(Single::Forbid),
-        _ if text("/spec/concurrencyPolicy") == Some("Replace") => singles.push(Single::Replace),
-        _ if text("/spec/strategy/type") == Some("Recreate") => singles.push(Single::Recreate),
-        "StatefulSet"
-            if value
-                .pointer("/spec/replicas")
-                .is_none_or(|replicas| replicas.is_null() || replicas.as_i64() == Some(1)) =>
-        {
-            singles.push(Single::OneReplica);
-        }
-        "PersistentVolumeClaim" if has_mode(value) => singles.push(Single::ReadWriteOncePod),
-        _ => {}
-    }
-    let templates = value.pointer("/spec/volumeClaimTemplates").and_then(Value::as_array);
-    if templates.into_iter().flatten().any(has_mode) {
-        singles.push(Single::ReadWriteOncePod);
-    }
-    singles
+    let own = match kind {
+        _ if spec["concurrencyPolicy"] == "Forbid" => Some(Single::Forbid),
+        _ if spec["concurrencyPolicy"] == "Replace" => Some(Single::Replace),
+        _ if spec["strategy"]["type"] == "Recreate" => Some(Single::Recreate),
+        "StatefulSet" if spec["replicas"].is_null() || spec["replicas"] == 1 => Some(Single::OneReplica),
+        "PersistentVolumeClaim" if has_mode(value) => Some(Single::ReadWriteOncePod),
+        _ => None,
+    };
+    let has_template = spec["volumeClaimTemplates"].as_array().into_iter().flatten().any(has_mode);
+    own.into_iter().chain(has_template.then_some(Single::ReadWriteOncePod)).collect()
 }
 
 #[cfg(test)]
