@@ -66,7 +66,8 @@ pub(in crate::audit) fn manifests_with_boundaries(
             _ => lease,
         };
         let name = unique_name(&mut names, namespace, preferred.unwrap_or(&lock.object.name));
-        write_lock(&mut text, lock, &name, namespace, lease, &other_candidates(lock, others));
+        // Writing to a String cannot fail.
+        let _ = write_lock(&mut text, lock, &name, namespace, lease, &other_candidates(lock, others));
         if let Some(workload) = workers.candidate(lock) {
             text.push_str(&scaffold_boundary::suggestion(workload, namespace, &name, lease));
         } else if matches!(lock.form, LockMechanism::Lease { .. }) {
@@ -85,7 +86,6 @@ pub(in crate::audit) fn manifests_with_boundaries(
     }
     for sites in locks.values() {
         let name = unique_name(&mut names, &site_namespace.into(), &site_name(sites[0]));
-        // Writing to a String cannot fail.
         let _ = write_source_lock(&mut text, sites, &name, site_namespace);
     }
     text
@@ -106,16 +106,9 @@ fn write_source_lock(text: &mut String, sites: &[&LockSite], name: &str, namespa
     let site = sites[0];
     let references: BTreeSet<_> = sites.iter().map(|site| site.reference()).collect();
     let references = Vec::from_iter(references).join(", ");
-    writeln!(
-        text,
-        "---\n# {}",
-        printable(&format!("{}:{}: {}", site.place.file, site.place.line, site.library()))
-    )?;
-    write!(
-        text,
-        "{}",
-        LockHead::undecided(name, namespace, Some((SiteDeclaration::ANNOTATION, &references)))
-    )?;
+    let note = format!("{}:{}: {}", site.place.file, site.place.line, site.library());
+    let head = LockHead::undecided(name, namespace, Some((SiteDeclaration::ANNOTATION, &references)));
+    write!(text, "---\n# {}\n{head}", printable(&note))?;
     writeln!(text, "  # If it is critical, {}.\n  coordinator:", site.api.how_to_fence())?;
     if &*site.api.store == "Lease" {
         let lease = site.name.as_deref().filter(|name| !name.contains('{'));
@@ -216,55 +209,51 @@ fn write_lock(
     namespace: &str,
     lease: Option<&str>,
     others: &BTreeSet<&ObjectId>,
-) {
+) -> fmt::Result {
     let object = &lock.object;
     let mut note = format!("{} {}/{}: {}", object.kind, object.namespace, object.name, lock.form);
     if let LockMechanism::Election { container, shown_by, .. }
     | LockMechanism::Elsewhere { container, shown_by, .. } = &lock.form
     {
-        let _ = write!(note, " of container {container}, {shown_by}");
+        write!(note, " of container {container}, {shown_by}")?;
     }
     let workload = format!("{}/{}/{}", object.namespace, object.kind, object.name);
-    let lines = |text: &mut String| -> fmt::Result {
-        writeln!(text, "---\n# {}", printable(&note))?;
-        for other in others {
-            let other = printable(&other.to_string());
-            writeln!(
-                text,
-                "# {other} elects on this Lease too, so only one of them is active.\n# Give it a separate \
+    writeln!(text, "---\n# {}", printable(&note))?;
+    for other in others {
+        let other = printable(&other.to_string());
+        writeln!(
+            text,
+            "# {other} elects on this Lease too, so only one of them is active.\n# Give it a separate \
                  Lease, or list both below if they share the lock intentionally."
-            )?;
+        )?;
+    }
+    let is_workload = !matches!(lock.form, LockMechanism::Lease { .. });
+    let annotation = is_workload.then_some((Declarations::ANNOTATION, &*workload));
+    write!(text, "{}", LockHead::undecided(name, namespace, annotation))?;
+    match (lease, &lock.form) {
+        (Some(lease), _) => text.write_str(&lease_coordinator(lease)),
+        (None, LockMechanism::Single(single @ Single::ReadWriteOncePod)) => {
+            write_external_coordinator(text, single.name(), TokenKind::None)
         }
-        let is_workload = !matches!(lock.form, LockMechanism::Lease { .. });
-        let annotation = is_workload.then_some((Declarations::ANNOTATION, &*workload));
-        write!(text, "{}", LockHead::undecided(name, namespace, annotation))?;
-        match (lease, &lock.form) {
-            (Some(lease), _) => text.write_str(&lease_coordinator(lease)),
-            (None, LockMechanism::Single(single @ Single::ReadWriteOncePod)) => {
-                write_external_coordinator(text, single.name(), TokenKind::None)
-            }
-            (None, LockMechanism::Single(_)) => write!(
-                text,
-                "  # fencedlock run acquires this Lease. For a lock with its patch, RBAC and boundary, use \
+        (None, LockMechanism::Single(_)) => write!(
+            text,
+            "  # fencedlock run acquires this Lease. For a lock with its patch, RBAC and boundary, use \
                  instead: fencedlock init {}\n{}",
-                printable(&format!("{}/{}", object.kind, object.name)),
-                lease_coordinator(name)
-            ),
-            (None, LockMechanism::Elsewhere { system, name, token, .. }) => write_external_coordinator(
-                text,
-                &name.as_ref().map_or_else(|| system.clone(), |name| format!("{system} {name}")),
-                *token,
-            ),
-            (None, _) => writeln!(
-                text,
-                "  coordinator:\n    lease:\n      # The name is not in the manifest. Find it with: kubectl \
+            printable(&format!("{}/{}", object.kind, object.name)),
+            lease_coordinator(name)
+        ),
+        (None, LockMechanism::Elsewhere { system, name, token, .. }) => write_external_coordinator(
+            text,
+            &name.as_ref().map_or_else(|| system.clone(), |name| format!("{system} {name}")),
+            *token,
+        ),
+        (None, _) => writeln!(
+            text,
+            "  coordinator:\n    lease:\n      # The name is not in the manifest. Find it with: kubectl \
                  get leases -n {}\n      name: \"\"",
-                printable(namespace)
-            ),
-        }
-    };
-    // Writing to a String cannot fail.
-    let _ = lines(text);
+            printable(namespace)
+        ),
+    }
 }
 
 fn write_external_coordinator(text: &mut String, system: &str, token: TokenKind) -> fmt::Result {
