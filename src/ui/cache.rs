@@ -86,6 +86,7 @@ const UNDECLARED: &str = "Undeclared locks";
 type DeclaredObjects = BTreeMap<ObjectId, DeclaredObject>;
 type DeclaredObject = (Arc<AuditItem>, StatusTimes);
 
+#[derive(Clone)]
 struct CacheState {
     declared: DeclaredObjects,
     installation: Installation,
@@ -172,19 +173,12 @@ impl ClusterCache {
     /// Audits the cached objects at the current time. Can be slow with many locks.
     pub(super) fn evaluate(&self) -> (Assessment, Coverages) {
         let now = Timestamp::now();
-        let (declared, undeclared, installation, warnings, is_stale) = {
-            let state = self.state.lock();
-            (
-                state.declared.clone(),
-                Arc::clone(&state.undeclared),
-                state.installation.clone(),
-                state.warnings(now),
-                state.is_stale(),
-            )
-        };
-        let items = declared.values().map(|(entry, _)| &**entry).chain(&*undeclared).cloned().collect();
-        let times: HashMap<_, _> = declared.into_iter().map(|(id, (_, times))| (id, times)).collect();
-        let input = AuditInput::from_cluster(self.reader.describe(), items, &times, &installation, now);
+        let state = self.state.lock().clone();
+        let items =
+            state.declared.values().map(|(entry, _)| &**entry).chain(&*state.undeclared).cloned().collect();
+        let times: HashMap<_, _> =
+            state.declared.iter().map(|(id, (_, times))| (id.clone(), *times)).collect();
+        let input = AuditInput::from_cluster(self.reader.describe(), items, &times, &state.installation, now);
         let options = AuditOptions {
             now,
             soon: WARNING_PERIOD,
@@ -193,8 +187,8 @@ impl ClusterCache {
             severities: BTreeMap::new(),
         };
         let (mut assessment, coverages) = input.evaluate_with_coverage(&options);
-        assessment.unread.extend(warnings);
-        assessment.is_old |= is_stale;
+        assessment.unread.extend(state.warnings(now));
+        assessment.is_old |= state.is_stale();
         (assessment, coverages)
     }
 
