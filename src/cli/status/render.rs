@@ -205,18 +205,9 @@ fn grant(status: &FencedLockStatus, now: Timestamp) -> String {
             age(owner.since.0, now)
         );
     }
-    status.grant.as_ref().map_or_else(
-        || "none".into(),
-        |g| {
-            format!(
-                "epoch {} for {:?}, {:?} for {}",
-                g.epoch,
-                shorten(g.holder.as_str(), 80),
-                g.state,
-                age(g.since.0, now)
-            )
-        },
-    )
+    let Some(grant) = &status.grant else { return "none".into() };
+    let holder = shorten(grant.holder.as_str(), 80);
+    format!("epoch {} for {holder:?}, {:?} for {}", grant.epoch, grant.state, age(grant.since.0, now))
 }
 
 fn boundaries(
