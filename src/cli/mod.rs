@@ -22,6 +22,7 @@ mod init;
 mod ledger;
 #[cfg(feature = "operator")]
 mod operator;
+mod output;
 #[cfg(feature = "operator")]
 mod recover;
 #[cfg(test)]
@@ -33,6 +34,7 @@ mod revoke;
 mod run;
 #[cfg(feature = "operator")]
 mod status;
+#[cfg(feature = "operator")]
 mod support;
 #[cfg(feature = "operator")]
 mod ui;

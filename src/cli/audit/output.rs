@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use crate::{
-    cli::{failure::Failure, support::output},
+    cli::{failure::Failure, output},
     report::{AuditReport, Format, TerminalStyle},
     util::text::printable,
 };

@@ -4,7 +4,7 @@ use std::{ffi::OsString, str::FromStr};
 
 use crate::{
     api::ShortDuration,
-    cli::support::{cluster, output::Output},
+    cli::{output::Output, support::cluster},
 };
 
 /// An output format of the drill report.

@@ -1,13 +1,7 @@
-//! Helpers shared by several subcommands.
+//! Helpers shared by the subcommands that connect to a cluster or a database.
 
-#[cfg(feature = "operator")]
 pub(crate) mod boundary_selector;
-#[cfg(feature = "operator")]
 pub(crate) mod claim_delivery;
-#[cfg(feature = "operator")]
 pub(crate) mod cluster;
-#[cfg(feature = "operator")]
 pub(crate) mod database;
-#[cfg(feature = "operator")]
 pub(crate) mod fencing_table;
-pub(crate) mod output;
