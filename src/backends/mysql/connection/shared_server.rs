@@ -28,6 +28,14 @@ pub(crate) struct SharedServer {
     pub(crate) privileges: RecentReads<(String, String), String>,
 }
 
+impl SharedServer {
+    /// Records why the server did not answer a poll, or that it did.
+    pub(crate) fn record_poll(&self, error: Option<&BackendError>) {
+        let mut outage = self.outage.lock();
+        *outage = error.map(|error| outage.take().unwrap_or_else(|| (Instant::now(), error.clone())));
+    }
+}
+
 impl Default for SharedServer {
     fn default() -> Self {
         let limiter = |prompt, limit| ConnectionLimiter::new(prompt, Duration::from_millis(500), limit);

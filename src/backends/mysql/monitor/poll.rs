@@ -127,12 +127,7 @@ pub(crate) fn follow(
                 error => Err(error),
             });
             let outage = result.as_ref().err().filter(|_| !has_answered).cloned();
-            match &outage {
-                Some(error) => {
-                    _ = context.server.outage.lock().get_or_insert((Instant::now(), error.clone()))
-                }
-                None => *context.server.outage.lock() = None,
-            }
+            context.server.record_poll(outage.as_ref());
             on_poll(outage.map_or(Ok(()), Err));
             // An outage is no evidence about the guard.
             let Ok((state, indicators)) = result else { continue };
