@@ -16,6 +16,7 @@ use std::{
 use backon::{BackoffBuilder, ExponentialBuilder};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
+use tokio_util::sync::CancellationToken;
 
 use crate::boundary::BackendError;
 
@@ -124,18 +125,30 @@ impl<T, R: Clone> Job<T, R> {
 }
 
 /// Jobs that run in the background, at most one per key. A job is for one ID (a grant, a declaration);
-/// another ID replaces it.
+/// another ID replaces it. Dropping this cancels the running jobs, so none outlives its operator.
 #[derive(Debug)]
 pub(crate) struct BackgroundJobs<K, T, R> {
     all: Arc<Mutex<HashMap<K, Job<T, R>>>>,
     /// Notified whenever a job ends.
     ends: watch::Sender<()>,
     serials: AtomicU64,
+    dropped: CancellationToken,
+}
+
+impl<K, T, R> Drop for BackgroundJobs<K, T, R> {
+    fn drop(&mut self) {
+        self.dropped.cancel();
+    }
 }
 
 impl<K, T, R> Default for BackgroundJobs<K, T, R> {
     fn default() -> Self {
-        Self { all: Arc::default(), ends: watch::Sender::new(()), serials: AtomicU64::new(0) }
+        Self {
+            all: Arc::default(),
+            ends: watch::Sender::new(()),
+            serials: AtomicU64::new(0),
+            dropped: CancellationToken::new(),
+        }
     }
 }
 
@@ -182,11 +195,12 @@ where
         let all = Arc::clone(&self.all);
         let ends = self.ends.clone();
         let key = key.clone();
-        let work = tokio::spawn(work());
+        let work = tokio::spawn(self.dropped.clone().run_until_cancelled_owned(work()));
         tokio::spawn(async move {
             // Treat a panic as a failure of this job, so that it is reported and other jobs continue.
             let result =
-                work.await.unwrap_or_else(|error| Err(format!("a bug in fencedlock: {error}").into()));
+                work.await.unwrap_or_else(|error| Some(Err(format!("a bug in fencedlock: {error}").into())));
+            let Some(result) = result else { return };
             let mut jobs = all.lock();
             if jobs.get(&key).is_some_and(|job| job.serial == serial && job.is_abandoned) {
                 jobs.remove(&key);
@@ -258,6 +272,19 @@ fn backoff_after(attempts: usize) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn dropping_the_jobs_cancels_a_running_one() {
+        let jobs = BackgroundJobs::<u8, u8, ()>::default();
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        let work = async || {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            sender.send(()).map_err(|()| String::new().into())
+        };
+        jobs.get_or_start(&1, &1, work, || {});
+        drop(jobs);
+        assert!(receiver.await.is_err(), "the job ran to its end");
+    }
     use tokio::sync::oneshot;
 
     #[tokio::test]
