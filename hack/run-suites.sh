@@ -69,9 +69,13 @@ background_group=$!
 set +m
 trap 'kill -- "-$background_group" 2> /dev/null; exit 130' INT TERM
 
-for suite in "${foreground[@]}"; do run "$suite"; done
+for suite in "${foreground[@]}"; do
+  # Pods have cgroups of their own, against which a low priority does not count.
+  [ "$suite" != e2e ] || wait
+  run "$suite"
+done
 [ ${#background[@]} = 0 ] || printf '\n=== waiting for %s; their logs are in %s\n' "${background[*]}" "$logs"
-wait "$background_group"
+wait
 
 table=$(printf '%-24s %-14s %s' SUITE RESULT DETAILS)
 passed=0 failed=0 not_run=0
