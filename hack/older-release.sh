@@ -13,15 +13,17 @@ if [ ! -e "$out/fencedlock" ]; then
   git cat-file -e "$commit^{commit}" 2> /dev/null || { echo "older-release: this clone has no commit $commit: run git fetch --unshallow" >&2; exit 1; }
   rm -rf "$out"
   mkdir -p "$out/source"
-  git archive "$commit" | tar --extract --directory "$out/source"
+  # With the commit's old file times, cargo would take the binary of another release for a current one.
+  git archive "$commit" | tar --extract --touch --directory "$out/source"
   echo "older-release: building the binary of commit $commit, which takes a few minutes" >&2
   target=$(uname -m)-unknown-linux-gnu
-  # Not optimised: nothing is measured with it.
-  (cd "$out/source" && CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$out/target RUSTFLAGS="-C target-feature=+crt-static" \
+  # Not optimised: nothing is measured with it. The releases share a build directory, because they have most dependencies in common.
+  build=$PWD/target/older-releases
+  (cd "$out/source" && CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build RUSTFLAGS="-C target-feature=+crt-static" \
     cargo build --quiet --locked --target "$target")
   mv "$out/source/charts/fencedlock" "$out/chart"
   mv "$out/source/crds" "$out/crds"
-  mv "$out/target/$target/debug/fencedlock" "$out/fencedlock"
-  rm -rf "$out/source" "$out/target"
+  mv "$build/$target/debug/fencedlock" "$out/fencedlock"
+  rm -rf "$out/source"
 fi
 echo "$out"
