@@ -12,7 +12,7 @@ help: ## list the commands
 # `make test` runs these four groups. Hosted CI can run each on a machine of its own: `.ci/run GROUP`.
 GROUP_code := test-fast test-scripts test-alerts lint test-api test-features
 GROUP_databases := test-postgres test-mysql test-redis test-clients
-GROUP_cluster := test-cluster
+GROUP_cluster := test-helm test-cluster
 GROUP_system := test-controllers test-demo test-campaign e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
@@ -109,6 +109,12 @@ test-clients-released: ## run every scenario with the released worker libraries 
 	@hack/deps.sh test-clients
 	$(BUILD)
 	for copy in tests/compat/*/clients; do CLIENTS_RELEASE=$$(basename "$${copy%/*}") hack/clients-test.sh || exit; done
+
+.PHONY: test-helm
+test-helm: ## test the rendered chart, and the audit of charts and kustomizations
+	@hack/deps.sh $@
+	@hack/build-tools.sh > /dev/null
+	$(call SERVER_TESTS,helm,2)
 
 # Many control planes run at once. With one thread each, they spend less CPU time on waking up.
 .PHONY: test-cluster

@@ -7,13 +7,13 @@ cd "$(dirname "$0")/.."
 part=$1
 shift
 
-# `suite` is the make target with the part's tests. `filters` selects some of them.
+# `suite` names the one or two make targets with the part's tests. `filters` selects some of them.
 case $part in
-  audit) suite='' filters='' ;;
+  audit) suite=test-helm filters='audit::' ;;
   operator) suite=test-cluster filters='epochs:: boundaries:: faults::' ;;
   objects) suite=test-cluster filters='objects::backend:: objects::evidence::' ;;
   service-account) suite=test-cluster filters='service_account::handover:: service_account::proof::' ;;
-  chart) suite=test-cluster filters='chart:: render::' ;;
+  chart) suite='test-helm test-cluster' filters='chart:: admission_fields::' ;;
   postgres) suite=test-postgres filters='--skip servers:: --skip ledger:: --skip conditional:: --skip fleet::' ;;
   mysql | redis | clients) suite=test-$part filters='' ;;
   *)
@@ -26,14 +26,14 @@ cargo=${CARGO:-cargo}
 "$cargo" fmt --check
 "$cargo" clippy --locked --all-targets -- --deny warnings
 "$cargo" test --locked --lib --test cli --test layout
-[ -z "$suite" ] || make --no-print-directory "$suite" TESTS="$filters"
+for target in $suite; do make --no-print-directory "$target" TESTS="$filters"; done
 
 printf '\ncheck: passed in %d min %d s. It left out:\n' $((SECONDS / 60)) $((SECONDS % 60))
 for other in "$@"; do
   case $other in
     lint) echo "  lint: rustdoc, licences, spelling, and the other languages" ;;
     test-fast) echo "  test-fast: the doctests, the models, and the other integration tests" ;;
-    "$suite") [ -z "$filters" ] || echo "  $suite: the tests that are not selected by: $filters" ;;
+    "${suite% *}" | "${suite#* }") [ -z "$filters" ] || echo "  $other: the tests that are not selected by: $filters" ;;
     *) echo "  $other" ;;
   esac
 done

@@ -26,7 +26,7 @@ require() {
 missing_packages() {
   local postgres='demo|postgres|cluster|campaign|clients' clients='test-redis|cluster|clients|lint' node='e2e|dist'
   require build-essential . has cc
-  require util-linux "$postgres|$node|mysql|redis|controllers|oldest" has setpriv flock
+  require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
   require procps "$node|test-(demo|postgres|redis|cluster|controllers)" has pgrep kill
   require openssl "$postgres|$node|mysql|redis" has openssl
   require postgresql "$postgres|e2e" has_postgres
@@ -64,7 +64,7 @@ missing_packages() {
 # Debian's versions of these are too old.
 missing_toolchains() {
   require Rust . has cargo
-  require Go 'lint|campaign|e2e|dist|test-(redis|clients|cluster|controllers|oldest)' has_go
+  require Go 'lint|campaign|e2e|dist|test-(redis|clients|helm|cluster|controllers|oldest)' has_go
 }
 
 install() {

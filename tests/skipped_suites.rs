@@ -3,9 +3,10 @@
 fn main() {
     eprintln!(
         "
-`cargo test` does not run the suites that need real servers. `make test` sets up and runs all of them:
+`cargo test` does not run the suites that need real servers or tools. `make test` sets up and runs all of them:
 
   cluster     make test-cluster     etcd and kube-apiserver
+  helm        make test-helm        Helm and kubectl
   mysql       make test-mysql       MariaDB
   postgres    make test-postgres    PostgreSQL and PgBouncer
   redis       make test-redis       Redis

@@ -1,4 +1,4 @@
-//! `fencedlock audit .` in whole repositories, without helm and kustomize. `tests/cluster/render.rs` has them.
+//! `fencedlock audit .` in whole repositories, without helm and kustomize. `tests/helm/audit.rs` has them.
 
 use crate::project::{Project, Report, deployment, lock, operator};
 

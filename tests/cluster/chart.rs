@@ -1,28 +1,15 @@
-//! The Helm chart: manifest validity on a real API server, value validation, roles and admission policies.
+//! The Helm chart: manifest validity on a real API server, roles and admission policies.
 
-mod admission_fields;
 mod upgrade;
 
-use std::path::Path;
-
 use crate::{
-    common::eventually,
+    common::{eventually, tools::render},
     support::{
         Lab,
         lab::{CHART, helm},
     },
 };
 use serde_json::{Value, json};
-
-/// Renders the chart with these values.
-fn render(release: &str, namespace: &str, values: &Value) -> Result<String, String> {
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("values-{release}-{namespace}.json"));
-    std::fs::write(&file, values.to_string()).unwrap();
-    let output =
-        helm(&["template", release, CHART, "--namespace", namespace, "--values", file.to_str().unwrap()]);
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
-}
 
 /// Values that exercise every option.
 fn all_options_on(namespaces: &[&str]) -> Value {
@@ -104,50 +91,6 @@ async fn api_server_accepts_the_chart_with_options_on_and_off() {
     }
     let lint = helm(&["lint", "--strict", CHART]);
     assert!(lint.status.success(), "{}", String::from_utf8_lossy(&lint.stdout));
-}
-
-#[test]
-fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {
-    for (values, expected) in [
-        (json!({"replica": 2}), "replica"),
-        (json!({"replicas": "two"}), "replicas"),
-        (json!({"namespaces": ["Not_A_Name"]}), "namespaces"),
-        (json!({"namespaces": "a"}), "namespaces"),
-        (json!({"concurrency": 0}), "concurrency"),
-        (json!({"image": {"digest": "latest"}}), "digest"),
-        (json!({"metrics": {"port": 80}}), "port"),
-        (json!({"log": {"format": "xml"}}), "format"),
-        (json!({"fixedUser": 1000}), "fixedUser"),
-        (json!({"guard": {"exemptSubjects": [{"user": "a"}]}}), "reason"),
-        (
-            json!({"guard": {"exemptSubjects": [{"user": "a", "group": "b", "reason": "r"}]}}),
-            "exemptSubjects",
-        ),
-        (
-            json!({"guard": {"install": false, "exemptSubjects": [{"user": "a", "reason": "r"}]}}),
-            "guard.install",
-        ),
-    ] {
-        let refused = render("wrong", "default", &values).expect_err(&values.to_string());
-        assert!(refused.contains(expected), "{values}: {refused}");
-    }
-}
-
-/// The chart renders the generated CRDs verbatim, including the formatting of numbers.
-#[test]
-fn chart_installs_the_generated_crds() {
-    for crd in fencedlock::api::crd::all().unwrap() {
-        let name = fencedlock::api::crd::file_name(&crd);
-        let generated = fencedlock::api::crd::to_yaml(&crd).unwrap();
-        let packaged = std::fs::read_to_string(Path::new(CHART).join("files/crds").join(&name)).unwrap();
-        assert_eq!(packaged, generated, "{name}: make generate");
-        let (_, body) = generated.split_once("\nspec:\n").unwrap();
-        for keep in [true, false] {
-            let rendered = render("crds", "default", &json!({"crds": {"keep": keep}})).unwrap();
-            assert!(rendered.contains(body.trim_end()), "{name} is not rendered verbatim");
-            assert_eq!(rendered.matches("helm.sh/resource-policy: keep").count(), if keep { 2 } else { 0 });
-        }
-    }
 }
 
 /// The API server admits the pods and the Deployment's template at the restricted Pod Security level.
@@ -666,24 +609,6 @@ async fn a_trial_becomes_a_release() {
     assert!(accepted, "{message}");
     let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/install.md")).unwrap();
     assert!(manual.contains("invalid ownership metadata") && manual.contains("--take-ownership"));
-}
-
-/// `helm template` cannot query the cluster, so it needs the Kubernetes version or an explicit value.
-#[test]
-fn mutating_policy_is_enabled_by_version_or_value() {
-    for (version, carry, is_rendered) in [
-        ("1.37.0", json!("auto"), true),
-        ("1.36.0-gke.1", json!("auto"), true),
-        ("1.35.4", json!("auto"), false),
-        ("1.35.4", json!(true), true),
-        ("1.37.0", json!(false), false),
-    ] {
-        let set = format!("guard.carry={carry}").replace('"', "");
-        let output = helm(&["template", "carry", CHART, "--kube-version", version, "--set", &set]);
-        let rendered = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success() && rendered.contains("name: fencedlock-guard"));
-        assert_eq!(rendered.contains("kind: MutatingAdmissionPolicy\n"), is_rendered, "{version} {carry}");
-    }
 }
 
 /// `kubectl apply` succeeds, with a warning that anticipates the verdict.

@@ -49,16 +49,12 @@ mod permissions;
 mod pg;
 mod postgres;
 mod present;
-#[allow(dead_code, reason = "shared with tests/cli.rs, which uses the rest")]
-#[path = "../support/project.rs"]
-mod project;
 mod rbac_changes;
 mod recover;
 mod redis;
 #[allow(dead_code, reason = "shared with tests/redis, which uses the rest")]
 #[path = "../redis/support.rs"]
 mod redis_server;
-mod render;
 mod renewals;
 mod restore;
 mod revoke;

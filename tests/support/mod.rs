@@ -4,6 +4,7 @@
 
 mod port;
 pub mod proxy;
+pub mod tools;
 mod wait;
 
 pub use port::reserve_port;

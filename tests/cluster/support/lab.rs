@@ -3,7 +3,7 @@
 use std::{
     net::{SocketAddr, TcpListener},
     path::PathBuf,
-    process::{Command, Output},
+    process::Command,
     sync::{Arc, LazyLock, atomic::AtomicU64, atomic::Ordering},
     time::Duration,
 };
@@ -28,15 +28,14 @@ use sha2::{Digest, Sha256};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    lease::LeaseClient,
-    plane::{ControlPlane, minor, tool},
-    proxy::Proxy,
-};
+use super::{lease::LeaseClient, plane::ControlPlane, proxy::Proxy};
 
 use crate::common::eventually;
 
-pub use crate::common::TIMEOUT;
+pub use crate::common::{
+    TIMEOUT,
+    tools::{CHART, helm},
+};
 
 /// A test's namespace, with an admin client.
 pub struct Lab {
@@ -73,21 +72,6 @@ impl Drop for RunningOperator {
         self.stop.cancel();
         self.task.abort();
     }
-}
-
-/// The path of the Helm chart.
-pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
-
-/// Runs Helm. Templates are rendered for the Kubernetes version under test, unless `args` names another.
-pub fn helm(args: &[&str]) -> Output {
-    let mut command = Command::new(tool("helm"));
-    match args {
-        ["template", rest @ ..] => {
-            command.arg("template").arg(format!("--kube-version=1.{}.0", minor())).args(rest)
-        }
-        _ => command.args(args),
-    };
-    command.output().unwrap()
 }
 
 /// Renders some of the chart's templates.

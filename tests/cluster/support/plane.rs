@@ -11,6 +11,8 @@ use std::{
 use serde_json::Value;
 
 use crate::common::reserve_port;
+#[allow(unused_imports, reason = "the benchmarks use only some of these")]
+pub use crate::common::tools::{minor, tool};
 
 /// A running control plane.
 pub struct ControlPlane {
@@ -25,24 +27,6 @@ pub struct ControlPlane {
 /// Copies a directory with its permissions: etcd refuses one that others can read.
 fn copy(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
-}
-
-/// The path of a binary from `make tools`, or from the directory in `FENCEDLOCK_TEST_TOOLS`.
-pub fn tool(name: &str) -> PathBuf {
-    let dir = std::env::var_os("FENCEDLOCK_TEST_TOOLS").map(PathBuf::from);
-    let path =
-        dir.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/tools/bin")).join(name);
-    assert!(path.exists(), "{} is missing: run `make tools` or `make test`", path.display());
-    path
-}
-
-/// The minor version of Kubernetes under test.
-pub fn minor() -> u32 {
-    static MINOR: OnceLock<u32> = OnceLock::new();
-    *MINOR.get_or_init(|| {
-        let version = Command::new(tool("kube-apiserver")).arg("--version").output().unwrap().stdout;
-        String::from_utf8(version).unwrap().split('.').nth(1).unwrap().parse().unwrap()
-    })
 }
 
 impl ControlPlane {

@@ -1,10 +1,10 @@
-//! `fencedlock audit` with the real helm and kubectl. These tests need no control plane.
+//! `fencedlock audit` with the real helm and kubectl.
 
 use std::{io::ErrorKind, net::TcpListener};
 
 use crate::{
+    common::tools::tool,
     project::{Project, deployment, lock, operator},
-    support::plane::tool,
 };
 
 fn with_tools(files: &[(&str, &str)]) -> Project {

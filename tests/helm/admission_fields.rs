@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use regex::Regex;
 use serde_json::{Value, json};
 
-use super::render;
+use crate::common::tools::render;
 
 /// A policy variable and a field that its expression must read.
 type Requirement = (&'static str, String);
