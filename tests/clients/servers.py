@@ -169,15 +169,9 @@ class MySql:
 
 @contextmanager
 def mysql(directory: Path) -> Iterator[MySql]:
-    port, socket_path, program = free_port(), directory / "mysql.sock", os.environ.get("MYSQL_SERVER")
-    options = ["--no-defaults", f"--datadir={directory}/mysql", "--loose-innodb-log-file-size=8M", "--innodb-use-native-aio=0"]
-    options += ["--innodb-flush-log-at-trx-commit=0", *(["--user=root"] if os.geteuid() == 0 else [])]
-    if program:
-        run(program, *options, "--initialize-insecure")
-    else:
-        run("mariadb-install-db", *options, "--auth-root-authentication-method=normal", "--skip-test-db")
-    options += ["--bind-address=127.0.0.1", f"--port={port}", f"--socket={socket_path}", "--character-set-server=utf8mb4", "--loose-mysqlx=0"]
-    with process(program or shutil.which("mariadbd") or "/usr/sbin/mariadbd", *options, stderr=subprocess.DEVNULL) as child:
+    port, socket_path = free_port(), directory / "mysql/socket"
+    options = ["--innodb-flush-log-at-trx-commit=0", "--character-set-server=utf8mb4"]
+    with process(ROOT / "hack/mysql/start.sh", socket_path.parent, port, *options) as child:
         wait_for_port(port, child)
         eventually("the socket", socket_path.exists)
         yield MySql(port, socket_path)

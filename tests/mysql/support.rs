@@ -3,9 +3,8 @@
 use std::{
     fs,
     io::Write,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
-    sync::OnceLock,
     time::Duration,
 };
 
@@ -32,22 +31,8 @@ pub const INSERT: &str = "insert into app.t (v) values ('x')";
 pub const ISOLATION_LEVELS: [&str; 4] =
     ["read uncommitted", "read committed", "repeatable read", "serializable"];
 
-/// Small files, because each test copies them.
-const SMALL: [&str; 4] = [
-    "--loose-innodb-log-file-size=8M",
-    "--loose-innodb-redo-log-capacity=8M",
-    "--innodb-buffer-pool-size=32M",
-    "--innodb-use-native-aio=0",
-];
-
 pub fn is_mariadb() -> bool {
     std::env::var_os("MYSQL_SERVER").is_none()
-}
-
-fn program() -> PathBuf {
-    let debian = Path::new("/usr/sbin/mariadbd");
-    let default = if debian.exists() { debian } else { Path::new("mariadbd") };
-    std::env::var_os("MYSQL_SERVER").map_or_else(|| default.to_owned(), PathBuf::from)
 }
 
 /// Runs a command, and returns its output.
@@ -58,38 +43,6 @@ pub fn output(command: &mut Command, input: impl AsRef<[u8]>) -> String {
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
-}
-
-/// An initialised data directory. It is made once for each version, because that is slow.
-fn empty_data() -> &'static Path {
-    static DATA: OnceLock<PathBuf> = OnceLock::new();
-    DATA.get_or_init(|| {
-        let version = output(Command::new(program()).arg("--version"), "");
-        let parent = Path::new(env!("CARGO_TARGET_TMPDIR"));
-        let data = parent.join(format!("mysql-{}", version.split_whitespace().nth(2).unwrap()));
-        if !data.exists() {
-            fs::create_dir_all(parent).unwrap();
-            let scratch = TempDir::new_in(parent).unwrap();
-            let new = scratch.path().join("data");
-            let (installer, options): (_, &[_]) = if is_mariadb() {
-                ("mariadb-install-db".into(), &["--auth-root-authentication-method=normal", "--skip-test-db"])
-            } else {
-                (program(), &["--initialize-insecure"])
-            };
-            let mut command = Command::new(installer);
-            command.arg("--no-defaults").arg(format!("--datadir={}", new.display())).args(options);
-            output(command.args(SMALL).args(as_root()), "");
-            // Each copy then gets a `server_uuid` of its own.
-            fs::remove_file(new.join("auto.cnf")).ok();
-            assert!(fs::rename(&new, &data).is_ok() || data.exists());
-        }
-        data
-    })
-}
-
-/// The server runs as root only on request.
-fn as_root() -> Option<&'static str> {
-    (output(Command::new("id").arg("-u"), "").trim() == "0").then_some("--user=root")
 }
 
 /// A server with a binary log and the users `admin`, `fencedlock`, `worker` and `web`, whose passwords are
@@ -127,7 +80,6 @@ impl Server {
     /// Starts a server without users or tables.
     pub fn start(options: &[&str]) -> Self {
         let (port, dir) = (reserve_port(), TempDir::with_prefix("fencedlock-mysql-").unwrap());
-        output(Command::new("cp").arg("-a").arg(empty_data()).arg(dir.path().join("data")), "");
         let options: Vec<_> = options.iter().map(|&option| option.to_owned()).collect();
         let mut server = Self { child: Self::spawn(dir.path(), port, &options), port, dir, options };
         server.wait_until_ready();
@@ -135,27 +87,13 @@ impl Server {
     }
 
     fn spawn(dir: &Path, port: u16, options: &[String]) -> Child {
-        let paths = [
-            ("datadir", "data"),
-            ("socket", "socket"),
-            ("log-error", "log.err"),
-            ("pid-file", "pid"),
-            ("tmpdir", ""),
-        ];
-        let flavor = if is_mariadb() { "--skip-name-resolve" } else { "--mysqlx=0" };
+        let launcher = concat!(env!("CARGO_MANIFEST_DIR"), "/hack/mysql/start.sh");
         let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]).arg(program()).args(["--no-defaults", flavor]).args(as_root());
-        command.args(paths.map(|(option, path)| format!("--{option}={}", dir.join(path).display())));
-        command.args([format!("--port={port}"), format!("--server-id={port}")]).args(SMALL);
+        command.args(["--pdeathsig", "KILL", launcher]).arg(dir).arg(port.to_string());
         // MariaDB's default format locks what a trigger reads, which would hide a missing lock.
-        command.args([
-            "--bind-address=127.0.0.1",
-            "--log-bin=binlog",
-            "--binlog-format=ROW",
-            "--sync-binlog=1",
-        ]);
+        command.args(["--log-bin=binlog", "--binlog-format=ROW", "--sync-binlog=1"]);
         command.args(["--log-bin-trust-function-creators=1", "--secure-file-priv="]).args(options);
-        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+        command.spawn().unwrap()
     }
 
     fn wait_until_ready(&mut self) {
