@@ -36,9 +36,9 @@ interrupted() {
   local number=$1 pattern=$2 demo line
   shift 2
   mkfifo "$tmp/lines$number"
-  # With job control the demo has a process group of its own and does not ignore SIGINT, as in a terminal.
+  # As in a terminal, the demo gets a process group of its own, and does not ignore SIGINT even if this script's caller does.
   set -m
-  TMPDIR=$tmp hack/demo/stories.sh > "$tmp/lines$number" 2>&1 &
+  TMPDIR=$tmp env --default-signal=INT hack/demo/stories.sh > "$tmp/lines$number" 2>&1 &
   demo=$!
   set +m
   while read -r line; do
