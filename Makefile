@@ -17,7 +17,9 @@ GROUP_system := test-controllers test-demo test-campaign e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api test-features
-RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) $(filter-out $(BACKGROUND_SUITES),$(SUITES))
+# These mostly wait, so the last two run beside the first.
+WAITING_SUITES := e2e test-demo test-controllers
+RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) $(filter-out $(BACKGROUND_SUITES) $(WAITING_SUITES),$(SUITES)) e2e+test-demo,test-controllers
 SLOW_SUITES := test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller

@@ -2,14 +2,15 @@
 # Runs each make target that this machine can run, even after a failure, and ends with the output of each failed test and a table of
 # results. Fails if a suite failed, or, with CI set, if a suite could not run. The logs stay in target/suites.
 #
-# usage: hack/run-suites.sh [--resume] [--background=TARGET]… TARGET…
+# usage: hack/run-suites.sh [--resume] [--background=TARGET]… STEP…
+#   STEP           a target, or lanes that run side by side: `a+b,c` runs b and then c beside a. Only the first lane's output is shown
 #   --resume       leaves out the suites that passed on exactly these sources, in an earlier run with this option that did not end green
 #   --background   runs this suite beside the others, with the CPU time that they leave unused
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 target=${CARGO_TARGET_DIR:-target}
-logs=$target/suites passed_before='' foreground=() background=()
+logs=$target/suites passed_before='' steps=() background=()
 
 # Identifies the sources: the commit, the uncommitted changes, and the new files.
 sources_id() {
@@ -20,10 +21,10 @@ for argument in "$@"; do
   case $argument in
     --resume) passed_before=$logs/passed-$(sources_id) ;;
     --background=*) background+=("${argument#*=}") ;;
-    *) foreground+=("$argument") ;;
+    *) steps+=("$argument") ;;
   esac
 done
-suites=("${background[@]}" "${foreground[@]}")
+read -ra suites <<< "${background[*]} ${steps[*]//[+,]/ }"
 
 # Prints why a suite cannot run here, or nothing.
 obstacle() {
@@ -59,20 +60,34 @@ for suite in "${suites[@]}"; do rm -f "$logs/$suite".{log,result}; done
 # Whatever is still missing afterwards appears in the table.
 hack/deps.sh "${suites[@]}" || true
 
-# Job control gives the background suites a process group, because they would ignore Ctrl-C. They have their own build directory, because
-# cargo locks it.
-set -m
-for suite in "${background[@]}"; do
-  run "$suite" nice -n 19 env CARGO_TARGET_DIR="$target/background"
-done < /dev/null > /dev/null &
-background_group=$!
-set +m
-trap 'kill -- "-$background_group" 2> /dev/null; exit 130' INT TERM
+# Starts suites, one after another, without output. Job control gives them a process group, because they would ignore Ctrl-C.
+# usage: start_lane 'SUITE…' [COMMAND_PREFIX…]
+start_lane() {
+  set -m
+  for suite in $1; do run "$suite" "${@:2}"; done < /dev/null > /dev/null &
+  set +m
+}
+# shellcheck disable=SC2329  # called by the trap
+stop_lanes() {
+  local group
+  for group in $(jobs -p); do kill -- "-$group" 2> /dev/null || true; done
+}
+trap 'stop_lanes; exit 130' INT TERM
 
-for suite in "${foreground[@]}"; do
+# The background suites have their own build directory, because cargo locks it.
+start_lane "${background[*]}" nice -n 19 env CARGO_TARGET_DIR="$target/background"
+for step in "${steps[@]}"; do
   # Pods have cgroups of their own, against which a low priority does not count.
-  [ "$suite" != e2e ] || wait
-  run "$suite"
+  [[ $step != *e2e* ]] || wait
+  IFS=+ read -ra lanes <<< "${step//,/ }"
+  beside=()
+  for lane in "${lanes[@]:1}"; do
+    printf '\n=== starting %s; the logs are in %s\n' "$lane" "$logs"
+    start_lane "$lane"
+    beside+=($!)
+  done
+  for suite in ${lanes[0]}; do run "$suite"; done
+  [ ${#beside[@]} = 0 ] || wait "${beside[@]}"
 done
 [ ${#background[@]} = 0 ] || printf '\n=== waiting for %s; their logs are in %s\n' "${background[*]}" "$logs"
 wait

@@ -59,6 +59,11 @@ check "a suite that cannot run is listed" 0 'lint +COULD NOT RUN +missing: Go .*
 check "CI must run every suite" 1 'every suite must run' 'CI=1 hack/run-suites.sh good lint'
 check "a background suite counts" 1 'bad failed: the end of its log.*rerun: make bad .*bad +FAILED .*in the background' \
   'hack/run-suites.sh --background=bad good'
+# Each end of a pipe waits for the other.
+mkfifo pipe
+printf 'writer: ; @timeout 60 tee pipe < Makefile\nreader: ; @timeout 60 cat pipe\n' >> Makefile
+check "lanes run side by side, and each suite counts" 1 'writer +passed .*bad +FAILED .*reader +passed .*2 passed, 1 failed' \
+  'hack/run-suites.sh writer+bad,reader'
 
 cat > rust.log << 'LOG'
 failures:
