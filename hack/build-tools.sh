@@ -34,7 +34,7 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-oldest_kubernetes=$(sed -nE 's/^kubeVersion: ">=([0-9]+\.[0-9]+).*/\1/p' "$repository/charts/fencedlock/Chart.yaml")
+oldest_kubernetes=$(oldest_kubernetes)
 min_kubernetes=${MIN_KUBERNETES:-$(pinned_kubernetes)} min_etcd=3.5
 only='' with_controller_manager='' with_node='' with_older=''
 for arg in "$@"; do
