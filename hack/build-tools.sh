@@ -280,6 +280,8 @@ if ! complete; then
   if ! flock -n 9; then
     say "another build-tools.sh is running in this checkout: waiting for it"
     flock 9
+    # What the other run has built belongs in the set too, so start again.
+    exec "$hack/build-tools.sh" "$@" 9>&-
   fi
   # We hold the lock, so a scratch directory that is still there belongs to a run that was killed.
   rm -rf "$cache"/scratch.*
