@@ -8,15 +8,19 @@ cd "$(dirname "$0")/.."
 . hack/lib.sh
 
 if kubernetes=$(conda_prefix "kubernetes-server=$(oldest_kubernetes)") && helm=$(conda_prefix 'kubernetes-helm>=3.17,<4'); then
-  settings=$(hack/build-tools.sh) && eval "$settings"
+  settings=$(hack/build-tools.sh)
+  eval "$settings"
   apiserver=$kubernetes/bin/kube-apiserver helm3=$helm/bin/helm
 else
-  settings=$(hack/build-tools.sh --with-older) && eval "$settings"
+  settings=$(hack/build-tools.sh --with-older)
+  eval "$settings"
   apiserver=$FENCEDLOCK_TOOLS/kube-apiserver-oldest helm3=$FENCEDLOCK_TOOLS/helm3
 fi
 for values in '' guard.named=true,replicas=1 'namespaces={a,b}' guard.carry=true,crds.keep=false; do
   render() { "$1" template fencedlock charts/fencedlock --namespace fencedlock --kube-version 1.36 --set "$values"; }
-  diff --ignore-blank-lines <(render "$FENCEDLOCK_TOOLS/helm") <(render "$helm3") || { echo "test-oldest: Helm 3 renders the chart differently with --set '$values'" >&2; exit 1; }
+  by_helm4=$(render "$FENCEDLOCK_TOOLS/helm")
+  by_helm3=$(render "$helm3")
+  diff --ignore-blank-lines <(echo "$by_helm4") <(echo "$by_helm3") || { echo "test-oldest: Helm 3 renders the chart differently with --set '$values'" >&2; exit 1; }
 done
 
 # The tools of the other tests, with these two in their places.
