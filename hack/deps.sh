@@ -25,6 +25,7 @@ require() {
 
 missing_packages() {
   local postgres='demo|postgres|cluster|campaign|clients' clients='test-redis|cluster|clients|lint' node='e2e|dist'
+  local mariadb='mysql|cluster|clients|campaign-(all|detection)'
   require build-essential . has cc
   require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
   require procps "$node|test-(demo|postgres|redis|cluster|controllers)" has pgrep kill
@@ -33,8 +34,8 @@ missing_packages() {
   require pgbouncer 'test-postgres|clients' has_pgbouncer
   require redis-server 'demo|redis|cluster|campaign|clients' has redis-server redis-cli
   require python3-venv "$clients|test-postgres|campaign|test-api" python3 -c 'import ensurepip, venv'
-  require mariadb-server-core 'mysql|cluster|clients' has mariadb-install-db
-  require mariadb-client-core 'mysql|cluster|clients' has mariadb
+  require mariadb-server-core "$mariadb" has mariadb-install-db
+  require mariadb-client-core "$mariadb" has mariadb
   # pip compiles mysqlclient with these.
   require libmariadb-dev 'clients|lint' has mariadb_config
   require pkgconf 'clients|lint' has pkg-config
@@ -48,7 +49,7 @@ missing_packages() {
   require chromium cluster has "${CHROMIUM:-chromium}"
   require chromium-driver cluster has "${CHROMEDRIVER:-chromedriver}"
   require curl test-demo has curl
-  require git 'semver|dist|upgrade|clients' has git
+  require git 'semver|dist|upgrade|detection|clients' has git
   require shellcheck lint has shellcheck
   require prometheus alerts has_promtool
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'

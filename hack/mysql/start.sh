@@ -7,6 +7,8 @@ set -euo pipefail
 # shellcheck source=hack/lib.sh
 . "$(dirname "$0")/../lib.sh"
 dir=${1:?directory} port=${2:?port}
+mkdir -p "$dir"
+exec >> "$dir/log.err" 2>&1
 
 # Small files, because each server gets a copy of them.
 options=(--no-defaults --loose-innodb-log-file-size=8M --loose-innodb-redo-log-capacity=8M --innodb-buffer-pool-size=32M --innodb-use-native-aio=0)
@@ -17,7 +19,8 @@ if [ -n "${MYSQL_SERVER:-}" ]; then
   initialise=("$server" "${options[@]}" --initialize-insecure)
 else
   # Debian installs it outside an ordinary user's PATH.
-  server=$(PATH=/usr/sbin:$PATH type -P mariadbd) flavor=--skip-name-resolve
+  server=$(PATH=/usr/sbin:$PATH type -P mariadbd) || { echo "mariadbd is not installed: run make deps" && exit 1; }
+  flavor=--skip-name-resolve
   initialise=(mariadb-install-db "${options[@]}" --auth-root-authentication-method=normal --skip-test-db)
 fi
 
@@ -36,8 +39,6 @@ empty_data() (
   echo "$data"
 )
 
-mkdir -p "$dir"
-exec >> "$dir/log.err" 2>&1
 if [ ! -d "$dir/data" ]; then
   empty=$(empty_data)
   cp -a "$empty" "$dir/data"

@@ -172,8 +172,9 @@ def mysql(directory: Path) -> Iterator[MySql]:
     port, socket_path = free_port(), directory / "mysql/socket"
     options = ["--innodb-flush-log-at-trx-commit=0", "--character-set-server=utf8mb4"]
     with process(ROOT / "hack/mysql/start.sh", socket_path.parent, port, *options) as child:
+        eventually("the socket", lambda: socket_path.exists() or child.poll() is not None)
+        assert child.poll() is None, socket_path.with_name("log.err").read_text()
         wait_for_port(port, child)
-        eventually("the socket", socket_path.exists)
         yield MySql(port, socket_path)
 
 
