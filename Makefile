@@ -20,7 +20,7 @@ BACKGROUND_SUITES := lint test-api test-features
 # These mostly wait, so the last two run beside the first.
 WAITING_SUITES := e2e test-demo test-controllers
 RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) $(filter-out $(BACKGROUND_SUITES) $(WAITING_SUITES),$(SUITES)) e2e+test-demo,test-controllers
-SLOW_SUITES := test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist
+SLOW_SUITES := test-semver test-oldest test-postgres-all test-mysql-all test-redis-all test-clients-released test-campaign-all test-campaign-upgrade test-campaign-detection test-dist e2e-release
 # Naming an example selects the same dependency features as the tests, so nothing is compiled twice.
 BUILD := $(CARGO) build --locked --bins --example controller
 # Runs the tests of a server suite that TESTS selects, and prints the duration of each. That option is unstable, so the test binary, and
@@ -152,11 +152,15 @@ test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
 
 .PHONY: test-all
 test-all: ## run every suite, including those that CI leaves out; takes hours, and resumes after a failure or an interruption
-	@hack/run-suites.sh --resume $(RUN_ORDER) $(SLOW_SUITES)
+	@E2E_IMAGE=debug hack/run-suites.sh --resume $(RUN_ORDER) $(SLOW_SUITES)
 
 .PHONY: e2e
 e2e: ## test the image and the chart with real pods; needs root, or a disposable cluster in E2E_CONTEXT
 	hack/e2e.sh
+
+.PHONY: e2e-release
+e2e-release: ## the same, with the optimised static binary that a release ships
+	E2E_IMAGE=release hack/e2e.sh
 
 .PHONY: image
 image: ## build the container image without Docker, as an OCI tar

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The product as its users install it: the image in pods of a real node, by the chart. `make test` runs it last.
-# E2E_CONTEXT names a disposable cluster to use (node/README.md). E2E_IMAGE=debug packs the debug binary, which saves the static build.
+# E2E_CONTEXT names a disposable cluster to use (node/README.md).
+# E2E_IMAGE=debug packs the debug binary, which saves the static build. E2E_IMAGE=release packs the optimised one of `make dist`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -40,8 +41,8 @@ mkdir "$work/images"
 if [ "${E2E_IMAGE:-}" = debug ]; then
   pack_debug_binary fencedlock fencedlock "$version"
 else
-  # Not optimised: that would take longer than everything else here, and changes nothing that is looked at.
-  export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=64
+  # By default it is not optimised, because that would take longer than everything else here.
+  [ "${E2E_IMAGE:-}" = release ] || export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=64
   built=$(hack/image.sh "$work/images/fencedlock.tar" "localhost/fencedlock:$version")
   echo "$built"
   is "the image, when the same program is packed again" "$built" "$(hack/image.sh "$work/again.tar" "localhost/fencedlock:$version" 2> /dev/null)"

@@ -4,22 +4,26 @@
 #
 # usage: hack/run-suites.sh [--resume] [--background=TARGET]… STEP…
 #   STEP           a target, or lanes that run side by side: `a+b,c` runs b and then c beside a. Only the first lane's output is shown
-#   --resume       leaves out the suites that passed on exactly these sources, in an earlier run with this option that did not end green
+#   --resume       leaves out the suites that passed on exactly these sources, since the last green run with this option
 #   --background   runs this suite beside the others, with the CPU time that they leave unused
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 target=${CARGO_TARGET_DIR:-target}
-logs=$target/suites passed_before='' steps=() background=()
+logs=$target/suites resume='' steps=() background=()
 
-# Identifies the sources: the commit, the uncommitted changes, and the new files.
+# Identifies what is tested: the commit, the uncommitted changes, the new files, and the settings that leave tests out.
 sources_id() {
-  { git rev-parse HEAD && git diff HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum; } | sha256sum | cut -c1-16
+  { git rev-parse HEAD && git diff HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum &&
+    echo "${TESTS:-} ${MIN_KUBERNETES:-}"; } | sha256sum | cut -c1-16
 }
+# Has the result of each suite that passed. Outside a Git checkout, a run cannot be resumed.
+id=$(sources_id 2> /dev/null) || id=$$
+passed_before=$logs/passed-$id
 
 for argument in "$@"; do
   case $argument in
-    --resume) passed_before=$logs/passed-$(sources_id) ;;
+    --resume) resume=yes ;;
     --background=*) background+=("${argument#*=}") ;;
     *) steps+=("$argument") ;;
   esac
@@ -33,14 +37,14 @@ obstacle() {
   missing=$(hack/deps.sh --list "$1")
   if [ -n "$missing" ]; then echo "missing: $missing" && return; fi
   case $1,${E2E_CONTEXT:-} in
-    e2e, | test-dist,*) hack/node/able.sh 2>&1 | sed 's/^node: //' || true ;;
+    e2e, | e2e-release, | test-dist,*) hack/node/able.sh 2>&1 | sed 's/^node: //' || true ;;
   esac
 }
 
 # Runs a suite, and writes its log and its row of the table. usage: run SUITE [COMMAND_PREFIX…]
 run() {
   local suite=$1 reason result=FAILED started=$SECONDS
-  if [ -n "$passed_before" ] && [ -e "$passed_before/$suite" ]; then
+  if [ -n "$resume" ] && [ -e "$passed_before/$suite" ]; then
     echo "$(< "$passed_before/$suite"), in an earlier run" > "$logs/$suite.result"
     return
   fi
@@ -50,12 +54,13 @@ run() {
     return
   fi
   printf '\n=== make %s\n' "$suite"
+  rm -f "$passed_before/$suite"
   if "${@:2}" make --no-print-directory "$suite" 2>&1 | tee "$logs/$suite.log"; then result=passed; fi
   echo "$result|$(((SECONDS - started) / 60)) min $(((SECONDS - started) % 60)) s" > "$logs/$suite.result"
-  if [ -n "$passed_before" ] && [ $result = passed ]; then cp "$logs/$suite.result" "$passed_before/$suite"; fi
+  if [ $result = passed ]; then cp "$logs/$suite.result" "$passed_before/$suite"; fi
 }
 
-mkdir -p "$logs" ${passed_before:+"$passed_before"}
+mkdir -p "$passed_before"
 for suite in "${suites[@]}"; do rm -f "$logs/$suite".{log,result}; done
 # Whatever is still missing afterwards appears in the table.
 hack/deps.sh "${suites[@]}" || true
@@ -111,4 +116,4 @@ if [ "$not_run" != 0 ] && [ -n "${CI:-}" ]; then
   exit 1
 fi
 [ "$failed" = 0 ] || exit 1
-[ -z "$passed_before" ] || rm -r "$passed_before"
+[ -z "$resume" ] || rm -r "$logs"/passed-*

@@ -96,6 +96,8 @@ check "a resumable run fails" 1 '1 passed, 1 failed' "$resume"
 check "it resumes after the suites that passed" 1 'once +passed .*in an earlier run' "$resume"
 check "changed sources are tested again" 0 '^run run$' "touch new; $resume > /dev/null 2>&1; cat .git/runs"
 check "a green run starts anew" 0 '^run run run$' "touch .git/fixed; { $resume && $resume; } > /dev/null; cat .git/runs"
+check "it also resumes after a plain run" 0 'once +passed .*in an earlier run' "hack/run-suites.sh once > /dev/null; $resume"
+check "but not after one that left tests out" 0 'once +passed +0 min . s late' "TESTS=some hack/run-suites.sh once > /dev/null; $resume"
 
 print_versions='&& eval "$settings" && for binary in "$FENCEDLOCK_TOOLS"/*; do "$binary"; done'
 demo="settings=\$(hack/build-tools.sh --for-demo) $print_versions"
