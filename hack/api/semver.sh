@@ -7,8 +7,9 @@ cd "$(dirname "$0")/../.."
 version=0.51.0
 root=.cache/cargo-semver-checks-$version
 if [ ! -x "$root/bin/cargo-semver-checks" ]; then
-  echo "semver: building cargo-semver-checks $version, about ten minutes the first time" >&2
-  cargo install --quiet --locked --debug --version "$version" --root "$root" cargo-semver-checks
+  echo "semver: building cargo-semver-checks $version, some minutes the first time" >&2
+  # Its manifest optimises all dependencies, which takes much longer than the check itself.
+  cargo install --quiet --locked --debug --config 'profile.dev.package."*".opt-level=0' --version "$version" --root "$root" cargo-semver-checks
 fi
 
 work=$(mktemp -d)
