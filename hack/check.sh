@@ -29,12 +29,12 @@ cargo=${CARGO:-cargo}
 "$cargo" test --locked --lib --test cli --test layout
 for target in $suite; do make --no-print-directory "$target" TESTS="$filters"; done
 
-printf '\ncheck: passed in %d min %d s. It left out:\n' $((SECONDS / 60)) $((SECONDS % 60))
+printf '\ncheck: passed in %d min %d s. It left out these make targets:\n' $((SECONDS / 60)) $((SECONDS % 60))
 for other in "$@"; do
   case $other in
     lint) echo "  lint: rustdoc, licences, spelling, and the other languages" ;;
     test-fast) echo "  test-fast: the doctests, the models, and the other integration tests" ;;
-    "${suite% *}" | "${suite#* }") [ -z "$filters" ] || echo "  $other: the tests that are not selected by: $filters" ;;
+    "${suite% *}" | "${suite#* }") [ -z "$filters" ] || echo "  $other: partly; it ran with TESTS='$filters'" ;;
     *) echo "  $other" ;;
   esac
 done
