@@ -1,6 +1,6 @@
 //! Benchmarks more locks than kube-apiserver and etcd can hold on the operator's machine. A mock API server
 //! serves copies of one real lock's objects, each with its own names and UIDs. The statuses are up to date,
-//! so any write is an error.
+//! so any write other than the operator's heartbeat is an error.
 
 use std::{
     fs,
@@ -17,8 +17,11 @@ use axum::{
     body::{Body, Bytes},
     http::{Method, Request, Response, StatusCode, header::CONTENT_TYPE},
 };
-use k8s_openapi::api::authentication::v1::SelfSubjectReview;
-use kube::ResourceExt;
+use k8s_openapi::api::{authentication::v1::SelfSubjectReview, coordination::v1::Lease};
+use kube::{
+    Api, Resource, ResourceExt,
+    api::{ApiResource, DynamicObject},
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -97,12 +100,19 @@ fn text(object: &impl Serialize) -> String {
     serde_json::to_string(object).unwrap()
 }
 
+/// Reads the sample as it is stored. The plain Rust types omit the newer status fields, which the operator
+/// would then write again.
+async fn read_sample<K: Resource<DynamicType = ()>>(api: Api<K>) -> DynamicObject {
+    let resource = ApiResource::erase::<K>(&());
+    let api = Api::<DynamicObject>::namespaced_with(api.into_client(), &namespace(SAMPLE), &resource);
+    api.get(&name(SAMPLE)).await.unwrap()
+}
+
 impl MockApiServer {
     async fn from_sample(world: &World, count: usize) -> Self {
-        let sample = name(SAMPLE);
-        let lock = world.locks(SAMPLE).get(&sample).await.unwrap();
-        let boundary = world.boundaries(SAMPLE).get(&sample).await.unwrap();
-        let lease = world.leases(SAMPLE).get(&sample).await.unwrap();
+        let lock = read_sample(world.locks(SAMPLE)).await;
+        let boundary = read_sample(world.boundaries(SAMPLE)).await;
+        let lease = read_sample(world.leases(SAMPLE)).await;
         let identifiers = [
             lock.uid(),
             boundary.uid(),
@@ -154,6 +164,9 @@ impl MockApiServer {
         // A POST, but it only asks for the operator's user name.
         if request.uri().path().ends_with("/selfsubjectreviews") {
             return reply(StatusCode::CREATED, text(&SelfSubjectReview::default()).into());
+        }
+        if request.method() == Method::PATCH && request.uri().path().ends_with("/fencedlock-heartbeat") {
+            return reply(StatusCode::OK, text(&Lease::default()).into());
         }
         if request.method() != Method::GET {
             self.writes.fetch_add(1, Ordering::Relaxed);
