@@ -19,7 +19,8 @@ pub fn measure(program: &Path, folder: &Path, results: &mut Results) {
     let tree = folder.join("source");
     let files = copy_sources(&tree);
     let patterns = folder.join("patterns");
-    fs::write(&patterns, catalogue_patterns().join("\n")).unwrap();
+    // ripgrep may join the patterns into one expression, in which a group's name must not repeat.
+    fs::write(&patterns, catalogue_patterns().join("\n").replace("(?<name>", "(?:")).unwrap();
     let mut audit = Command::new(program);
     audit.args(["audit", "--fail-on", "never", "."]).current_dir(&tree);
     let mut ripgrep = Command::new("rg");
