@@ -51,6 +51,7 @@ mod permissions;
 #[allow(dead_code, reason = "shared with tests/postgres, which uses the rest")]
 #[path = "../postgres/support/mod.rs"]
 mod pg;
+mod pinned_statuses;
 mod postgres;
 mod present;
 mod problems;
