@@ -73,7 +73,7 @@ left: 1
 
 failures:
     guard::refuses
-error: test failed, to rerun pass `-p fencedlock --test redis`
+error: test failed, to rerun pass `-p fencedlock-redis --test redis`
 LOG
 cat > pytest.log << 'LOG'
 ======= FAILURES =======

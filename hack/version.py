@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parent.parent
 CHANGELOG = ROOT / "CHANGELOG.md"
 VERSION = r"(?:0|[1-9]\d*)\.(?:0|[1-9]\d*)\.(?:0|[1-9]\d*)"
 # Records of earlier releases, and test input.
-FROZEN = ("CHANGELOG.md", "benches/*", "crates/*", "fuzz/inputs/*", "src/*", "tests/cli/*", "tests/compat/*", "tests/mysql/released/*")
+FROZEN = ("CHANGELOG.md", "benches/*", "crates/*", "fuzz/inputs/*", "src/*", "tests/cli/*", "tests/compat/*")
 MAVEN_ARTIFACT = r"<groupId>dev\.fencedlock</groupId>[\s+]*<artifactId>fencedlock[\w-]*</artifactId>[\s+]*<version>"
 # Where the version is written: a pattern of paths, and a regular expression for the text before it.
 PLACES = (

@@ -1,4 +1,4 @@
-//! Tells the user of plain `cargo test` which suites it leaves out: those with `test = false` in `Cargo.toml`.
+//! Tells the user of plain `cargo test` which suites it leaves out: those with `test = false` in a `Cargo.toml`.
 
 fn main() {
     eprintln!(

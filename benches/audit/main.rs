@@ -2,19 +2,8 @@
 //! in the input has ten documents: a FencedLock and its WriteBoundary, a leader-electing Deployment with its
 //! account, role and binding, a ConfigMap, a Service, a Secret and a CronJob. `source` measures the search of source code. Run by `make bench-audit`.
 
-#![allow(
-    missing_docs,
-    unreachable_pub,
-    clippy::pedantic,
-    clippy::unwrap_used,
-    dead_code,
-    reason = "benchmark code"
-)]
+#![allow(missing_docs, unreachable_pub, clippy::pedantic, clippy::unwrap_used, reason = "benchmark code")]
 
-#[path = "../locks/memory.rs"]
-mod memory;
-#[path = "../locks/results.rs"]
-mod results;
 mod source;
 
 use std::{
@@ -26,7 +15,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    memory,
+    process::program,
+    results::{Goal, Results, quantile},
+};
 
 const RUNS: usize = 9;
 
@@ -53,12 +46,6 @@ fn main() {
     source::measure(&program(), &folder, &mut results);
     results.write();
     fs::remove_dir_all(folder).unwrap();
-}
-
-/// The program in `FENCEDLOCK_BENCH_PROGRAM`, such as the image's static binary, or else Cargo's.
-fn program() -> PathBuf {
-    std::env::var_os("FENCEDLOCK_BENCH_PROGRAM")
-        .map_or_else(|| env!("CARGO_BIN_EXE_fencedlock").into(), PathBuf::from)
 }
 
 /// Runs the program once and returns its duration and peak RSS in MiB.

@@ -8,9 +8,8 @@ use std::{
     time::Instant,
 };
 
+use fencedlock_lab::bench::results::{Goal, Results, quantile};
 use serde_json::Value;
-
-use crate::results::{Goal, Results, quantile};
 
 const LINES: usize = 1_000_000;
 const RUNS: usize = 15;

@@ -8,18 +8,8 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
-
-#[path = "../../tests/support/mod.rs"]
-mod common;
-#[path = "../../tests/cluster/service_account/fixture.rs"]
-mod fixture;
-#[path = "../locks/results.rs"]
-mod results;
-#[path = "../../tests/cluster/support/mod.rs"]
-mod support;
 
 use std::{
     sync::Arc,
@@ -31,15 +21,16 @@ use fencedlock::{
     boundary::BuiltInBackends,
     operator::{Scope, Settings},
 };
-use serde_json::json;
-
-use common::{TIMEOUT, eventually};
-use fixture::{ACCOUNT, Fixture, LOCK, Replica};
-use results::{Goal, Results, quantile};
-use support::{
-    lab::{CHART, helm},
+use fencedlock_lab::{
+    bench::results::{Goal, Results, quantile},
     lease::acquired_at,
+    service_account::{ACCOUNT, Fixture, LOCK, Replica},
 };
+use fencedlock_testkit::{
+    TIMEOUT, eventually,
+    tools::{CHART, helm},
+};
+use serde_json::json;
 
 const ACCOUNTS: usize = 100;
 const ROLLOUTS: i32 = 9;

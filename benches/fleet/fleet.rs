@@ -7,6 +7,8 @@ use std::{
 };
 
 use fencedlock::api::{FencedLock, Verdict, WriteBoundary};
+use fencedlock_lab::bench::world::{is_granted, lease_spec};
+use fencedlock_test_servers::postgres::{Db, Server, text};
 use futures::{StreamExt, future::join_all, stream};
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -19,11 +21,6 @@ use kube::{
 };
 use serde_json::{Value, json};
 use tokio::sync::watch;
-
-use crate::{
-    support::{Db, Server, text},
-    world::{is_granted, lease_spec},
-};
 
 pub struct Fleet {
     databases: Vec<Db>,

@@ -13,47 +13,33 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
 
-#[path = "../../tests/support/mod.rs"]
-mod common;
 mod fleet;
-#[path = "../locks/memory.rs"]
-mod memory;
 mod mysql;
-#[path = "../../tests/mysql/support.rs"]
-mod mysql_support;
-#[path = "../../tests/cluster/support/plane.rs"]
-mod plane;
-#[path = "../locks/process.rs"]
-mod process;
-#[path = "../locks/results.rs"]
-mod results;
 mod server;
-#[path = "../../tests/postgres/support/mod.rs"]
-mod support;
-#[path = "../locks/world.rs"]
-mod world;
 
 use std::time::{Duration, Instant};
 
+use fencedlock_lab::{
+    bench::{
+        process::{Binary, Process},
+        results::{
+            Goal::{self, AtMost},
+            Results, quantile,
+        },
+    },
+    plane::ControlPlane,
+};
+use fencedlock_test_servers::postgres::Server;
+use fleet::{Fleet, Lock, Statuses};
 use futures::future::join_all;
 use kube::{
     Client, Config,
     config::{KubeConfigOptions, Kubeconfig},
 };
-
-use fleet::{Fleet, Lock, Statuses};
-use plane::ControlPlane;
-use process::{Binary, Process};
-use results::{
-    Goal::{self, AtMost},
-    Results, quantile,
-};
 use server::ServerProcesses;
-use support::Server;
 
 /// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
 const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];

@@ -6,20 +6,22 @@ use std::{
     time::{Duration, Instant},
 };
 
+use fencedlock_lab::{
+    bench::{
+        process::{Binary, Process},
+        results::{
+            Goal::{self, AtMost},
+            Results,
+        },
+    },
+    plane::ControlPlane,
+};
+use fencedlock_test_servers::mysql::{Server, Session, boundary, is_mariadb};
 use futures::{StreamExt, future::join_all, stream};
 use kube::Client;
 use serde_json::json;
 
-use crate::{
-    fleet::{Lock, Statuses, create_namespace},
-    mysql_support::{Server, Session, boundary, is_mariadb},
-    plane::ControlPlane,
-    process::{Binary, Process},
-    results::{
-        Goal::{self, AtMost},
-        Results,
-    },
-};
+use crate::fleet::{Lock, Statuses, create_namespace};
 
 /// The number of boundaries, of schemas, and of seconds at rest, which are one `proof.interval`. One schema is the
 /// worst case, because the catalogue is read by schema.

@@ -2,7 +2,8 @@
 
 use std::{collections::HashMap, fs, process::Command, time::Duration};
 
-use crate::{memory::status_field_mib, support::Server};
+use fencedlock_lab::bench::memory::status_field_mib;
+use fencedlock_test_servers::postgres::Server;
 
 /// What the operator's sessions have used for a while.
 pub struct Usage {

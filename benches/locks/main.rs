@@ -14,35 +14,29 @@
     clippy::panic,
     reason = "bench code"
 )]
-#![allow(dead_code, reason = "only some of the shared test helpers are used")]
 
-#[path = "../../tests/support/mod.rs"]
-mod common;
-mod memory;
-#[path = "../../tests/cluster/support/plane.rs"]
-mod plane;
-mod process;
-mod results;
 mod scale;
 mod ui;
-mod world;
 
 use std::time::Instant;
 
+use fencedlock_lab::{
+    bench::{
+        process::{Binary, Process},
+        results::{
+            Goal::{self, AtLeast, AtMost},
+            Results, quantile,
+        },
+        world::{LockCache, World, is_granted, lease_spec, name, writes},
+    },
+    plane::ControlPlane,
+};
 use kube::{
     Client, Config,
     api::{Patch, PatchParams, PostParams},
     config::{KubeConfigOptions, Kubeconfig},
 };
 use serde_json::json;
-
-use plane::ControlPlane;
-use process::{Binary, Process};
-use results::{
-    Goal::{self, AtLeast, AtMost},
-    Results, quantile,
-};
-use world::{LockCache, World, is_granted, lease_spec, name, writes};
 
 /// The number of locks that the goals assume.
 const FULL: usize = 10_000;

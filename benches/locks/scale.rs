@@ -17,6 +17,14 @@ use axum::{
     body::{Body, Bytes},
     http::{Method, Request, Response, StatusCode, header::CONTENT_TYPE},
 };
+use fencedlock_lab::bench::{
+    process::{Binary, Process},
+    results::{
+        Goal::{AtMost, None as NoGoal},
+        Results,
+    },
+    world::{PER_NAMESPACE, World, name, namespace},
+};
 use k8s_openapi::api::{authentication::v1::SelfSubjectReview, coordination::v1::Lease};
 use kube::{
     Api, Resource, ResourceExt,
@@ -25,15 +33,6 @@ use kube::{
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
-
-use crate::{
-    process::{Binary, Process},
-    results::{
-        Goal::{AtMost, None as NoGoal},
-        Results,
-    },
-    world::{PER_NAMESPACE, World, name, namespace},
-};
 
 /// The index of the real lock that is copied.
 const SAMPLE: usize = 1;

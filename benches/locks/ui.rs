@@ -7,10 +7,12 @@ use std::{
     time::Instant,
 };
 
-use crate::{
+use fencedlock_lab::{
+    bench::{
+        process::program,
+        results::{Goal::AtMost, Results, quantile},
+    },
     plane::ControlPlane,
-    process::program,
-    results::{Goal::AtMost, Results, quantile},
 };
 
 pub fn measure(plane: &ControlPlane, results: &mut Results) {

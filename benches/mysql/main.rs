@@ -9,24 +9,17 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
 
-#[path = "../../tests/support/mod.rs"]
-mod common;
 mod memory;
-#[path = "../locks/results.rs"]
-mod results;
-#[path = "../../tests/mysql/support.rs"]
-mod support;
 
 use std::time::{Duration, Instant};
 
+use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_test_servers::mysql::{Server, Session, activate, boundary, claim, prove, shared};
 use futures::future::join_all;
-use results::{Goal, Results, quantile};
 use serde_json::json;
-use support::{Server, Session, activate, boundary, claim, prove, shared};
 
 const ROUNDS: usize = 7;
 const ROUND: Duration = Duration::from_secs(1);

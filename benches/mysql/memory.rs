@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use fencedlock::boundary::{Backend, ExamineRequest};
-use serde_json::json;
-
-use crate::{
-    common::eventually,
-    results::{Goal, Results},
-    support::{Server, activate, boundary},
+use fencedlock_lab::bench::results::{Goal, Results};
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{
+    BackendExt,
+    mysql::{Server, activate, boundary},
 };
+use fencedlock_testkit::eventually;
+use serde_json::json;
 
 const TABLES: usize = 250;
 const CONNECTIONS: usize = 16;

@@ -9,19 +9,8 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
-
-#[path = "../../tests/support/mod.rs"]
-mod common;
-#[path = "../locks/results.rs"]
-mod results;
-#[path = "../../tests/cluster/support"]
-mod support {
-    pub mod plane;
-    pub mod requests;
-}
 
 use std::{process::Command, time::Instant};
 
@@ -30,18 +19,17 @@ use fencedlock::{
     boundary::{Activation, Backend, Owner, kubernetes::Kubernetes},
     epoch::{Epoch, Holder},
 };
+use fencedlock_lab::{
+    bench::results::{Goal, Results, quantile},
+    plane::ControlPlane,
+    requests::Requester,
+};
+use fencedlock_testkit::{eventually, tools::tool};
 use kube::{
     Client, Config,
     config::{KubeConfigOptions, Kubeconfig},
 };
-use results::{Goal, Results, quantile};
 use serde_json::{Value, json};
-use support::{
-    plane::{ControlPlane, tool},
-    requests::Requester,
-};
-
-use crate::common::eventually;
 
 /// The number of rounds. Each makes `WRITES` writes per object.
 const ROUNDS: usize = 10;

@@ -5,13 +5,11 @@ use fencedlock::{
     api::GuardMode,
     boundary::{Backend, ExamineRequest, MovedBy},
 };
+use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_test_servers::postgres::{Db, Server, sqlstate, text, texts};
 use serde_json::json;
 
-use crate::{
-    pgbench,
-    results::{Goal, Results, quantile},
-    support::{Db, Server, sqlstate, text, texts},
-};
+use crate::pgbench;
 
 const CLIENTS: u32 = 8;
 const ROWS: u32 = 10_000;

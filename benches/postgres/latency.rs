@@ -10,6 +10,19 @@ use fencedlock::{
     api::{BoundaryVerdict, FencedLock, WriteBoundary},
     epoch::{claim, revoke::Revocation},
 };
+use fencedlock_lab::{
+    bench::{
+        process::{Binary, Process},
+        results::{
+            Goal::{AtMost, None as NoGoal},
+            Results, quantile,
+        },
+        world::{is_granted, lease_spec},
+    },
+    plane::ControlPlane,
+};
+use fencedlock_test_servers::postgres::{Db, connect, sqlstate};
+use fencedlock_testkit::eventually;
 use futures::{Stream, StreamExt};
 use k8s_openapi::api::{
     coordination::v1::Lease,
@@ -22,17 +35,6 @@ use kube::{
     runtime::{WatchStreamExt, watcher},
 };
 use serde_json::{Value, json};
-
-use crate::{
-    plane::ControlPlane,
-    process::{Binary, Process},
-    results::{
-        Goal::{AtMost, None as NoGoal},
-        Results, quantile,
-    },
-    support::{Db, connect, sqlstate},
-    world::{is_granted, lease_spec},
-};
 
 const TAKEOVERS: i32 = 200;
 /// The number of takeovers for which the operator has no open session.
@@ -60,7 +62,7 @@ pub async fn measure(db: &Db, results: &mut Results) {
     let mut cluster = Cluster::declare(client, db).await;
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     cluster.until(|lock| is_granted(lock, "w-0")).await;
-    crate::common::eventually("the proof", async || {
+    eventually("the proof", async || {
         let status = cluster.boundaries.get("db").await.unwrap().status;
         status.is_some_and(|status| status.verdict == Some(BoundaryVerdict::Proven))
     })

@@ -10,27 +10,12 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
 
-#[path = "../../tests/support/mod.rs"]
-mod common;
 mod keys;
 mod latency;
-#[path = "../locks/memory.rs"]
-mod memory;
 mod pgbench;
-#[path = "../../tests/cluster/support/plane.rs"]
-mod plane;
-#[path = "../locks/process.rs"]
-mod process;
-#[path = "../locks/results.rs"]
-mod results;
-#[path = "../../tests/postgres/support/mod.rs"]
-mod support;
-#[path = "../locks/world.rs"]
-mod world;
 
 use std::{
     sync::{
@@ -41,8 +26,8 @@ use std::{
 };
 
 use fencedlock::api::GuardMode;
-use results::{Goal, Results, quantile};
-use support::{Db, Server, activate, claim, connect, examine, text};
+use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_test_servers::postgres::{Db, Server, activate, claim, connect, examine, text};
 
 /// The number of measurements per table and setting.
 const ROUNDS: usize = 5;

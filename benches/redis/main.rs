@@ -8,16 +8,8 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    dead_code,
     reason = "benchmark code"
 )]
-
-#[path = "../../tests/support/mod.rs"]
-mod common;
-#[path = "../locks/results.rs"]
-mod results;
-#[path = "../../tests/redis/support.rs"]
-mod support;
 
 use std::{
     process::Command,
@@ -26,9 +18,11 @@ use std::{
 };
 
 use fencedlock::{api::GuardMode::Enforce, boundary::redis::Redis, epoch::claim::redis_user};
+use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_test_servers::redis::{
+    Follower, Server, activate, examine, fleet_boundary, is_proven, password,
+};
 use futures::future::join_all;
-use results::{Goal, Results, quantile};
-use support::{Follower, Server, activate, examine, fleet_boundary, is_proven, password};
 
 /// The number of measurements per user.
 const ROUNDS: usize = 9;

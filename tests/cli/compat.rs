@@ -1,15 +1,12 @@
 //! Checks that released names used in scripts, manifests and alerts still exist. Additions are allowed.
 
-#[path = "../compat/stored.rs"]
-mod stored;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     process::Command,
 };
 
+use fencedlock_testkit::stored::{self, assert_none_removed, versions};
 use serde_json::Value;
-use stored::{assert_none_removed, versions};
 
 type Names = BTreeSet<String>;
 

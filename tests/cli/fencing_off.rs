@@ -1,6 +1,6 @@
 //! The rule `fencing-turned-off`.
 
-use crate::project::{Project, deployment};
+use fencedlock_testkit::project::{Project, deployment};
 
 const IMPORT: &str = "envFrom: [{configMapRef: {name: settings}}]";
 const MOUNT: &str = "volumeMounts: [{name: config, mountPath: /config}]";

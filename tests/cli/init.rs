@@ -1,10 +1,10 @@
-//! `fencedlock init --source`, without a database. tests/postgres/init.rs and tests/cluster/init.rs have one.
+//! `fencedlock init --source`, without a database. crates/postgres/tests/postgres/init.rs and tests/cluster/init.rs
+//! have one.
 
 use std::fs;
 
+use fencedlock_testkit::project::{Project, deployment};
 use serde_json::{Value, json};
-
-use crate::project::{Project, deployment};
 
 const PYTHON: &str = "import redis\nwith redis.Redis().lock(f\"bill:{customer}\"):\n    pass\n";
 const SHEDLOCK: &str = "class Jobs {\n  @SchedulerLock(name = \"bill\")\n  void run() {}\n}\n";

@@ -2,9 +2,8 @@
 
 use std::process::Command;
 
+use fencedlock_testkit::project::{Project, Report, deployment, lock, operator};
 use serde_json::Value;
-
-use crate::project::{Project, Report, deployment, lock, operator};
 
 fn run(repository: &str, arguments: &[&str]) -> std::process::Output {
     Command::new(env!("CARGO_BIN_EXE_fencedlock"))

@@ -11,19 +11,11 @@
     reason = "test code"
 )]
 
-#[path = "cli/compat.rs"]
 mod compat;
-#[path = "cli/fencing_off.rs"]
 mod fencing_off;
-#[path = "cli/init.rs"]
 mod init;
-#[path = "cli/locks.rs"]
 mod locks;
-#[path = "cli/paths.rs"]
 mod paths;
-#[path = "support/project.rs"]
-mod project;
-#[path = "cli/repository.rs"]
 mod repository;
 
 #[test]

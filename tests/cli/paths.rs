@@ -89,8 +89,8 @@ const _: () = {
 };
 const _: () = {
     use fencedlock::boundary::{
-        Activation, Ask, Backend, BackendError, Backends, BuiltIn, Change, Fence, Observation, Owner, Tell,
-        admits, is_built_in, step,
+        Activation, Ask, Backend, BackendError as StoreError, Backends, BuiltIn, Change, Fence, Observation,
+        Owner, Tell, admits, is_built_in, step,
     };
 };
 const _: () = {

@@ -1,6 +1,6 @@
 //! `fencedlock audit .` in whole repositories, without helm and kustomize. `tests/helm/audit.rs` has them.
 
-use crate::project::{Project, Report, deployment, lock, operator};
+use fencedlock_testkit::project::{Project, Report, deployment, lock, operator};
 
 const BEAT: &str = "image: example/shop, command: [celery, -A, shop, beat]";
 const CHART: &str = "apiVersion: v2\nname: web\nversion: 0.1.0\n";

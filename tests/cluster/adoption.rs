@@ -11,6 +11,12 @@ use fencedlock::{
     api::{Fenced, Verdict},
     postgres::{Fence, FenceError, Lock, LockError},
 };
+use fencedlock_lab::Lab;
+use fencedlock_test_servers::{
+    postgres::{Server, connect, sqlstate, text},
+    redis as redis_server,
+};
+use fencedlock_testkit::TIMEOUT;
 use serde_json::json;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -20,11 +26,7 @@ use tokio_postgres::Client;
 
 use crate::{
     clients::{client_file, client_path},
-    common::TIMEOUT,
     init::{CRITICAL, Shell},
-    pg::{Server, connect, sqlstate, text},
-    redis_server,
-    support::Lab,
 };
 
 const JOB: &str = "shop/management/commands/bill.py";

@@ -7,19 +7,12 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    common::TIMEOUT,
-    serving::until,
-    support::{
-        Lab,
-        lease::acquired_at,
-        plane::{ControlPlane, tool},
-    },
-};
 use fencedlock::{
     api::Verdict,
     operator::{Scope, Settings},
 };
+use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
+use fencedlock_testkit::{TIMEOUT, tools::tool};
 use k8s_openapi::api::{
     coordination::v1::Lease,
     core::v1::{ObjectReference, Pod},
@@ -31,6 +24,8 @@ use kube::{
     runtime::wait::await_condition,
 };
 use serde_json::{Value, json};
+
+use crate::serving::until;
 
 /// Kubeconfig of an account with the chart's audit role, in one namespace or cluster-wide.
 pub fn auditor(lab: &Lab, cluster_wide: bool) -> std::path::PathBuf {

@@ -1,10 +1,8 @@
 //! Bad input: the affected lock reports the field, object and next step. Other locks are unaffected.
 
-use crate::{
-    common::TIMEOUT,
-    support::{Lab, lab::condition, lease::acquired_at, plane::ControlPlane},
-};
 use fencedlock::api::{FencedLock, conditions::lock as on};
+use fencedlock_lab::{Lab, condition, lease::acquired_at, plane::ControlPlane};
+use fencedlock_testkit::TIMEOUT;
 use kube::{
     Api, ResourceExt,
     api::{DynamicObject, ListParams, PostParams},

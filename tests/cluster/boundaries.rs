@@ -2,14 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::{
-    common::eventually,
-    support::{
-        Lab,
-        lab::{condition, condition_of, epoch, has_condition, is_active},
-        lease::acquired_at,
-    },
-};
 use fencedlock::{
     api::conditions::{boundary as on_boundary, lock as on},
     boundary::{
@@ -18,6 +10,8 @@ use fencedlock::{
     },
     epoch::{Epoch, Holder, grant::GrantState},
 };
+use fencedlock_lab::{Lab, condition, condition_of, epoch, has_condition, is_active, lease::acquired_at};
+use fencedlock_testkit::eventually;
 use http::Request;
 use kube::{
     Client, ResourceExt,

@@ -9,9 +9,8 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
+use fencedlock_testkit::{TIMEOUT, eventually_blocking};
 use serde_json::{Value, json};
-
-use crate::common::{TIMEOUT, eventually_blocking};
 
 /// A browser window that closes on drop.
 pub struct Browser {

@@ -2,12 +2,10 @@
 
 mod upgrade;
 
-use crate::{
-    common::{eventually, tools::render},
-    support::{
-        Lab,
-        lab::{CHART, helm},
-    },
+use fencedlock_lab::Lab;
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm, render},
 };
 use serde_json::{Value, json};
 

@@ -9,23 +9,20 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    common::eventually,
-    pg::{Db, text, until},
-    postgres::{boundary, critical_lock},
-    revoke::{memory_boundary, revoke},
-    support::{
-        Lab,
-        lab::{RunningOperator, epoch, has_condition},
-        plane::tool,
-    },
-};
 use fencedlock::{
     api::conditions::lock as on,
     boundary::memory::{Behaviour, MemoryBackends},
     epoch::grant::GrantState,
 };
+use fencedlock_lab::{Lab, RunningOperator, epoch, has_condition};
+use fencedlock_test_servers::postgres::{Db, text, until};
+use fencedlock_testkit::{eventually, tools::tool};
 use serde_json::{Value, json};
+
+use crate::{
+    postgres::{boundary, critical_lock},
+    revoke::{memory_boundary, revoke},
+};
 
 struct Elector {
     child: Child,

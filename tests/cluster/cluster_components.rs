@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    guard::{has_mutating_policy, start_guarded_plane},
-    objects::{ObjectFixture, owner},
-    support::requests::{JSON, JSON_PATCH, Requester},
-};
 use fencedlock::{
     api::GuardMode,
     boundary::{Activation, Backend, ExamineRequest},
 };
+use fencedlock_lab::requests::{JSON, JSON_PATCH, Requester};
 use serde_json::{Value, json};
+
+use crate::{
+    guard::{has_mutating_policy, start_guarded_plane},
+    objects::{ObjectFixture, owner},
+};
 
 /// One object of each kind that Kubernetes serves and that can be a target, as `apiVersion`, kind, plural and
 /// spec.

@@ -3,12 +3,8 @@
 
 #[path = "../compat/76ee653/consumer.rs"]
 mod consumer;
-#[path = "../compat/database.rs"]
-mod database;
 mod demo;
 mod shared;
-#[path = "../compat/stored.rs"]
-mod stored;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,28 +14,31 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    common::{TIMEOUT, eventually},
-    pg::{self, sqlstate},
-    support::{
-        Lab,
-        lab::{CHART, RunningOperator, admin},
-        lease::acquired_at,
-        plane::{ControlPlane, minor, tool},
-        requests::{JSON, MERGE, Reply, Requester},
-    },
-};
 use fencedlock::{
     api::{BoundaryVerdict, FencedLock, LimitName, Verdict, WriteBoundary},
     boundary::BuiltInBackends,
     operator::{Scope, Settings},
+};
+use fencedlock_lab::{
+    Lab, RunningOperator, admin,
+    lease::acquired_at,
+    plane::ControlPlane,
+    requests::{JSON, MERGE, Reply, Requester},
+};
+use fencedlock_test_servers::{
+    postgres::{self as pg, sqlstate},
+    stored_database::{self, reapply_manual_guard},
+};
+use fencedlock_testkit::{
+    TIMEOUT, eventually,
+    stored::{StoredVersion, assert_none_removed, last_release, versions},
+    tools::{CHART, minor, tool},
 };
 use kube::{
     Api, ResourceExt,
     api::{ApiResource, DynamicObject, GroupVersionKind, PostParams},
 };
 use serde_json::{Value, json};
-use stored::{StoredVersion, assert_none_removed, last_release, versions};
 
 /// A cluster restored from fixtures, with every stored UID replaced by the new one.
 struct RestoredCluster {
@@ -419,7 +418,7 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
         let mut cluster = RestoredCluster { lab, uids: Vec::new(), leases: BTreeMap::new() };
         cluster.restore(&stored, stored.items("objects.yaml"), &stored.items("locks.yaml")).await;
-        let db = stored.database(&cluster.uids).await;
+        let db = stored_database::load(&stored, &cluster.uids).await;
         let lab = &cluster.lab;
         for (secret, role) in [("db", "operator"), ("stock", "looker")] {
             let url = format!("--from-literal=url={}", db.url(&format!("{role}_{}", stored.version)));
@@ -474,7 +473,7 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         });
 
         cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
-        stored.reapply_manual_guard(&db).await;
+        reapply_manual_guard(&stored, &db).await;
         let operator = cluster.start_operator().await;
         // The database role can write to `reports`, whose guard only observes, and the ServiceAccount to
         // every ConfigMap. Versions with a coverage check declare that.

@@ -13,18 +13,20 @@ use fencedlock::{
     },
     epoch::Epoch,
 };
+use fencedlock_lab::{
+    Lab,
+    service_account::{Fixture, Replica},
+};
+use fencedlock_test_servers::{
+    mysql as mysql_server,
+    postgres::{self as pg, Db},
+    redis::{self as redis_server, Server},
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
-use crate::{
-    common::eventually,
-    mysql_server,
-    objects::{self, ObjectFixture},
-    pg::{self, Db},
-    redis_server::{self, Server},
-    service_account::fixture::{Fixture, Replica},
-    support::Lab,
-};
+use crate::objects::{self, ObjectFixture};
 
 /// Declares at least one test for each type of boundary.
 macro_rules! suites {

@@ -1,13 +1,13 @@
 //! A lock is `Enforced` only if everything that its worker may write is guarded or declared harmless.
 
 use fencedlock::api::{Coverage, LimitName, NameList, Verdict, WriteBoundary};
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, texts};
 use serde_json::{Value, json};
 
 use crate::{
     objects::{ObjectFixture, data},
-    pg::{Db, sqlstate, texts},
     postgres::{boundary, critical_lock, enforced, guarded},
-    support::{Lab, lease::acquired_at},
 };
 
 fn names(list: &Option<NameList>) -> Vec<&str> {

@@ -3,12 +3,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use crate::support::{Lab, lease::acquired_at, plane::ControlPlane};
 use fencedlock::{
     api::FencedLock,
     boundary::memory::MemoryBackends,
     epoch::grant::{Grant, GrantState},
 };
+use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
 use futures::StreamExt;
 use kube::runtime::{WatchStreamExt, watcher};
 use serde_json::json;

@@ -1,22 +1,22 @@
 //! What the operator reports about publications and rotating logins in PostgreSQL.
 
-use fencedlock::api::{
-    Extended, Verdict, WriteBoundary,
-    conditions::{boundary as on_boundary, find, lock as on_lock, reason},
+use fencedlock::{
+    api::{
+        Extended, Verdict, WriteBoundary,
+        conditions::{boundary as on_boundary, find, lock as on_lock, reason},
+    },
+    epoch::grant::GrantState,
 };
-use fencedlock::epoch::grant::GrantState;
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, text};
+use fencedlock_testkit::eventually;
 use kube::{
     Api,
     api::{Patch, PatchParams},
 };
 use serde_json::{Value, json};
 
-use crate::{
-    common::eventually,
-    pg::{Db, text},
-    postgres::{enforced, guarded},
-    support::{Lab, lease::acquired_at},
-};
+use crate::postgres::{enforced, guarded};
 
 async fn patch_spec(lab: &Lab, spec: Value) {
     lab.boundaries()

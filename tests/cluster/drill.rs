@@ -7,15 +7,16 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    common::eventually,
-    objects::{ObjectFixture, spec},
-    pg::{Db, sqlstate},
-    postgres::{enforced, guarded},
-    support::{Lab, lease::acquired_at},
-};
 use fencedlock::boundary::memory::{Behaviour, MemoryBackends};
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text};
+use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
+
+use crate::{
+    objects::{ObjectFixture, spec},
+    postgres::{enforced, guarded},
+};
 
 /// Kubeconfig of an on-call user with the documented permissions.
 pub fn on_call(lab: &Lab) -> PathBuf {
@@ -281,7 +282,7 @@ async fn two_real_workers_race_and_the_former_owner_is_refused() {
         "{workers:#}"
     );
     assert!(error.contains("does not own the lock"), "the workers' output: {error}");
-    let stored = crate::pg::text(&db.admin, "select v from t limit 1").await;
+    let stored = text(&db.admin, "select v from t limit 1").await;
     assert_eq!(stored, "3", "the new owner's write is kept");
     lab.until("a", "released", |s| s.grant.is_none()).await;
 }

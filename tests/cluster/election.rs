@@ -3,12 +3,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::{
-    common::{TIMEOUT, eventually},
-    postgres::critical_lock,
-    revoke::memory_boundary,
-    support::{Lab, lab::RunningOperator, lease::acquired_at},
-};
 use fencedlock::{
     api::{BoundaryVerdict, FencedLock, Verdict},
     boundary::{
@@ -18,6 +12,8 @@ use fencedlock::{
     client::acquire::Timing,
     operator::{Election, Scope, Settings},
 };
+use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_testkit::{TIMEOUT, eventually};
 use futures::StreamExt;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::MicroTime, jiff::Timestamp};
 use kube::{
@@ -25,6 +21,8 @@ use kube::{
     api::{Patch, PatchParams, PostParams, WatchEvent, WatchParams},
 };
 use serde_json::json;
+
+use crate::{postgres::critical_lock, revoke::memory_boundary};
 
 fn settings(lab: &Lab, identity: &str) -> Settings {
     let second = Duration::from_secs(1);

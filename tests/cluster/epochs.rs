@@ -8,16 +8,11 @@ use std::{
     },
 };
 
-use crate::serving::get;
-use crate::support::{
-    Lab,
-    lab::{condition, epoch, has_condition},
-    lease::acquired_at,
-};
 use fencedlock::{
     api::{FencedLock, conditions::lock as on},
     epoch::reserve,
 };
+use fencedlock_lab::{Lab, condition, epoch, has_condition, lease::acquired_at};
 use http::{Request, Response};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
@@ -26,6 +21,8 @@ use kube::{
     client::Body,
 };
 use serde_json::json;
+
+use crate::serving::get;
 
 /// A takeover gets a new epoch, and so does a reacquisition by the same identity. A release does not.
 #[tokio::test]

@@ -3,16 +3,17 @@
 
 use std::process::Command;
 
+use fencedlock::api::{FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
+use fencedlock_lab::{Lab, condition, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text};
+use kube::api::{Patch, PatchParams};
+use serde_json::{Value, json};
+
 use crate::{
-    pg::{Db, sqlstate, text},
     postgres::{boundary, critical_lock, enforced},
     recover::recover,
     revoke::revoke,
-    support::{Lab, lab::condition, lease::acquired_at},
 };
-use fencedlock::api::{FencedLockStatus, OwnerGrant, Verdict, conditions::lock as on};
-use kube::api::{Patch, PatchParams};
-use serde_json::{Value, json};
 
 pub fn external_lock(token: &str, boundaries: &[&str]) -> Value {
     json!({

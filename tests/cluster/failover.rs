@@ -1,6 +1,9 @@
 //! What the operator remembers about standbys and promotions, with a real PostgreSQL standby.
 
 use fencedlock::api::{Extended, FencedLockStatus, StandbyState, Verdict, WriteBoundary};
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, Server, connect, sqlstate, text};
+use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{
     Api,
@@ -8,13 +11,7 @@ use kube::{
 };
 use serde_json::json;
 
-use crate::{
-    common::eventually,
-    pg::{Db, Server, connect, sqlstate, text},
-    postgres::enforced,
-    recover::recover,
-    support::{Lab, lease::acquired_at},
-};
+use crate::{postgres::enforced, recover::recover};
 
 /// Starts a standby, and returns its port.
 fn start_standby(server: &Server) -> u16 {
@@ -32,38 +29,36 @@ fn url_at(db: &Db, port: u16, role: &str) -> String {
     db.url(role).replace(&format!(":{}/", db.port), &format!(":{port}/"))
 }
 
-impl Lab {
-    /// Requests examinations until the status has these standbys, on the timeline with this number.
-    async fn until_standbys(&self, timeline: u8, expected: &[StandbyState]) {
-        let api = Api::<Extended<WriteBoundary>>::namespaced(self.admin.clone(), &self.namespace);
-        eventually(&format!("standbys {expected:?} on timeline {timeline}"), async || {
-            let boundary = api.get("db").await.unwrap();
-            let known = boundary.additions.status.replication.clone().unwrap_or_default();
-            let is_on_timeline = known.server.as_ref().is_some_and(|id| id.ends_with(&timeline.to_string()));
-            if is_on_timeline && known.standbys.iter().map(|standby| &standby.state).eq(expected) {
-                return Ok(());
-            }
-            let answered = boundary.status.as_ref().and_then(|status| status.drill.as_ref());
-            if boundary.asked_drill() == answered.map(|drill| drill.request.as_str()) {
-                let request = json!({"fencedlock.dev/drill": boundary.metadata.resource_version});
-                let patch = Patch::Merge(json!({"metadata": {"annotations": request}}));
-                api.patch("db", &PatchParams::default(), &patch).await.unwrap();
-            }
-            Err(known)
-        })
-        .await;
-    }
+/// Requests examinations until the status has these standbys, on the timeline with this number.
+async fn until_standbys(lab: &Lab, timeline: u8, expected: &[StandbyState]) {
+    let api = Api::<Extended<WriteBoundary>>::namespaced(lab.admin.clone(), &lab.namespace);
+    eventually(&format!("standbys {expected:?} on timeline {timeline}"), async || {
+        let boundary = api.get("db").await.unwrap();
+        let known = boundary.additions.status.replication.clone().unwrap_or_default();
+        let is_on_timeline = known.server.as_ref().is_some_and(|id| id.ends_with(&timeline.to_string()));
+        if is_on_timeline && known.standbys.iter().map(|standby| &standby.state).eq(expected) {
+            return Ok(());
+        }
+        let answered = boundary.status.as_ref().and_then(|status| status.drill.as_ref());
+        if boundary.asked_drill() == answered.map(|drill| drill.request.as_str()) {
+            let request = json!({"fencedlock.dev/drill": boundary.metadata.resource_version});
+            let patch = Patch::Merge(json!({"metadata": {"annotations": request}}));
+            api.patch("db", &PatchParams::default(), &patch).await.unwrap();
+        }
+        Err(known)
+    })
+    .await;
+}
 
-    async fn promote(&self, server: &Server, db: &Db, port: u16) {
-        server.command("promote");
-        let patch = Patch::Merge(json!({"stringData": {"url": url_at(db, port, &db.operator)}}));
-        let secrets = Api::<Secret>::namespaced(self.admin.clone(), &self.namespace);
-        secrets.patch("db", &PatchParams::default(), &patch).await.unwrap();
-    }
+async fn promote(lab: &Lab, server: &Server, db: &Db, port: u16) {
+    server.command("promote");
+    let patch = Patch::Merge(json!({"stringData": {"url": url_at(db, port, &db.operator)}}));
+    let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
+    secrets.patch("db", &PatchParams::default(), &patch).await.unwrap();
+}
 
-    async fn until_reason(&self, reason: &str) {
-        self.until("a", reason, |status| status.reason.as_deref() == Some(reason)).await;
-    }
+async fn until_reason(lab: &Lab, reason: &str) {
+    lab.until("a", reason, |status| status.reason.as_deref() == Some(reason)).await;
 }
 
 fn is_enforced(status: &FencedLockStatus) -> bool {
@@ -76,16 +71,16 @@ async fn a_lost_standby_and_its_promotion_each_need_a_command() {
     let db = Db::on(&server).await;
     let operator = enforced(&lab, &db).await;
     let port = start_standby(&server);
-    lab.until_standbys(1, &[StandbyState::AtRisk]).await;
+    until_standbys(&lab, 1, &[StandbyState::AtRisk]).await;
 
     // It disconnects while no operator runs, and so misses the next takeover.
     operator.stop().await;
     set(&url_at(&db, port, "postgres"), "primary_conninfo", "").await;
     let operator = lab.operator_with_defaults().await;
-    lab.until_standbys(1, &[StandbyState::Missing]).await;
+    until_standbys(&lab, 1, &[StandbyState::Missing]).await;
     lab.lease("a").put(Some("y"), Some(1), acquired_at(1)).await;
     lab.until_active("a", 2, "y").await;
-    lab.until_reason("LimitNotAccepted").await;
+    until_reason(&lab, "LimitNotAccepted").await;
     let command = format!("fencedlock forget-standby a -n {}", lab.namespace);
     eventually("the status to name the standby and the command", async || {
         let status = lab.fencedlock(&["status", "a"]) + &lab.fencedlock(&["status", "a", "--fixes"]);
@@ -99,9 +94,9 @@ async fn a_lost_standby_and_its_promotion_each_need_a_command() {
     lab.until("a", "Enforced", is_enforced).await;
     assert!(lab.fencedlock(&["forget-standby", "a"]).contains("no standby is missing"));
 
-    lab.promote(&server, &db, port).await;
-    lab.until_standbys(2, &[]).await;
-    lab.until_reason("RecoveryRequired").await;
+    promote(&lab, &server, &db, port).await;
+    until_standbys(&lab, 2, &[]).await;
+    until_reason(&lab, "RecoveryRequired").await;
     // Neither a restart nor a changed spec clears it, and the next owner can work meanwhile.
     operator.stop().await;
     lab.patience("3s").await;
@@ -132,11 +127,11 @@ async fn a_restart_and_a_synchronous_failover_need_no_command() {
     server.command("crash");
     let port = start_standby(&server);
     set(&db.url("postgres"), "synchronous_standby_names", "walreceiver").await;
-    lab.until_standbys(1, &[StandbyState::Safe]).await;
+    until_standbys(&lab, 1, &[StandbyState::Safe]).await;
     lab.until("a", "Enforced", is_enforced).await;
 
-    lab.promote(&server, &db, port).await;
-    lab.until_standbys(2, &[]).await;
+    promote(&lab, &server, &db, port).await;
+    until_standbys(&lab, 2, &[]).await;
     let is_proven_there = |boundary: Option<&WriteBoundary>| {
         let proof = boundary.and_then(|boundary| boundary.status.as_ref()?.proof.as_ref());
         proof.is_some_and(|proof| proof.server.contains("timeline 00000002"))

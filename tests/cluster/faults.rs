@@ -10,23 +10,18 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    serving::until,
-    support::{
-        Lab,
-        lab::{RunningOperator, epoch, is_active},
-        lease::acquired_at,
-    },
-};
 use fencedlock::{
     epoch::{grant::GrantState, mint::BLOCK},
     operator::{Scope, Settings},
 };
+use fencedlock_lab::{Lab, RunningOperator, epoch, is_active, lease::acquired_at};
 use http::{Request, Response, StatusCode};
 use kube::{Client, client::Body};
 use serde_json::{Value, json};
 use tokio::sync::watch::Sender;
 use tower::BoxError;
+
+use crate::serving::until;
 
 /// Wraps a client so that `handler` processes each request.
 fn intercepted<F, O>(inner: Client, handler: F) -> Client

@@ -6,13 +6,14 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-use crate::{
-    common::eventually,
-    support::{
-        lab::{CHART, admin, helm},
-        plane::ControlPlane,
-        requests::{APPLY, JSON, JSON_PATCH, Reply, Requester, STRATEGIC},
-    },
+use fencedlock_lab::{
+    admin,
+    plane::ControlPlane,
+    requests::{APPLY, JSON, JSON_PATCH, Reply, Requester, STRATEGIC},
+};
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm},
 };
 use serde_json::{Value, json};
 

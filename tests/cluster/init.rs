@@ -8,21 +8,21 @@ use std::{
 };
 
 use fencedlock::api::Verdict;
+use fencedlock_lab::{
+    Lab,
+    lease::acquired_at,
+    service_account::{ACCOUNT, Fixture},
+};
+use fencedlock_test_servers::{
+    mysql::{INSERT, NO_CLAIM, OK, Server},
+    postgres::{Db, sqlstate, text},
+};
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm, tool},
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::{
-    common::eventually,
-    mysql_server::{INSERT, NO_CLAIM, OK, Server},
-    pg::{Db, sqlstate, text},
-    service_account::fixture::{ACCOUNT, Fixture},
-    support::{
-        Lab,
-        lab::{CHART, helm},
-        lease::acquired_at,
-        plane::tool,
-    },
-};
 
 pub const CRITICAL: &str = "--class CorrectnessCritical --purpose 'Two would corrupt it.'";
 

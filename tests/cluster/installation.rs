@@ -7,20 +7,23 @@ use std::{
 };
 
 use fencedlock::api::{BoundaryVerdict, Extended, Fenced, FencedLock, Verdict, WriteBoundary};
+use fencedlock_lab::{
+    Lab,
+    lease::acquired_at,
+    service_account::{Fixture, LOCK},
+};
+use fencedlock_test_servers::postgres::Db;
+use fencedlock_testkit::{TIMEOUT, eventually};
 use kube::Api;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::{
     audit::auditor,
-    common::{TIMEOUT, eventually},
     guard::{policies, start_guarded_plane},
     objects::{ObjectFixture, spec},
-    pg::Db,
     postgres::enforced,
     rbac_changes::enforce,
-    service_account::fixture::{Fixture, LOCK},
-    support::{Lab, lease::acquired_at},
     ui::Session,
 };
 

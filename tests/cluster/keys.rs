@@ -3,21 +3,18 @@
 use fencedlock::api::{
     Extended, Fenced, FencedLock, LimitName, Verdict, WriteBoundary, conditions::lock as on,
 };
+use fencedlock_lab::{Lab, RunningOperator, condition, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text, until};
+use fencedlock_testkit::eventually;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio_postgres::Client;
 
 use crate::{
     external_locks::external_lock,
-    pg::{Db, sqlstate, text, until},
     postgres::{boundary, critical_lock},
     recover::recover,
     revoke::revoke,
-    support::{
-        Lab,
-        lab::{RunningOperator, condition},
-        lease::acquired_at,
-    },
 };
 
 const UPDATE: &str = "update t set v = v";
@@ -158,7 +155,7 @@ async fn one_role_that_owns_and_writes_is_partly_fenced() {
 
 /// Repeats a command until its output contains a text, and returns that output.
 async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
-    crate::common::eventually(expected, async || {
+    eventually(expected, async || {
         let output = lab.fencedlock(args);
         if output.contains(expected) { Ok(output) } else { Err(output) }
     })

@@ -14,23 +14,27 @@ use fencedlock::{
     client::acquire::Timing,
     operator::{Election, Scope, Settings},
 };
+use fencedlock_lab::{
+    Lab, RunningOperator,
+    lease::acquired_at,
+    service_account::{BOUNDARY, Fixture, LOCK},
+};
+use fencedlock_test_servers::{
+    mysql::{self as mysql_server, INSERT, NOT_OWNER, OK},
+    postgres::{Db, sqlstate, text},
+};
+use fencedlock_testkit::{
+    TIMEOUT, eventually,
+    tools::{CHART, helm},
+};
 use kube::Api;
 use serde_json::{Value, json};
 use tokio_postgres::Client;
 
 use crate::{
     audit::auditor,
-    common::{TIMEOUT, eventually},
-    mysql_server::{self, INSERT, NOT_OWNER, OK},
-    pg::{Db, sqlstate, text},
     postgres::{boundary, critical_lock},
-    service_account::fixture::{BOUNDARY, Fixture, LOCK},
     serving,
-    support::{
-        Lab,
-        lab::{CHART, RunningOperator, helm},
-        lease::acquired_at,
-    },
 };
 
 const UPDATE: &str = "update t set v = v where id = 1";

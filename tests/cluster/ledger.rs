@@ -3,13 +3,12 @@
 
 use std::process::Command;
 
-use crate::{
-    pg::{Db, sqlstate},
-    postgres::boundary,
-    support::{Lab, lab::condition_of, lease::acquired_at},
-};
 use fencedlock::api::{Verdict, WriteBoundary, conditions::boundary as on_boundary};
+use fencedlock_lab::{Lab, condition_of, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate};
 use serde_json::{Value, json};
+
+use crate::postgres::boundary;
 
 fn provider() -> Value {
     json!({
@@ -36,40 +35,36 @@ fn provider() -> Value {
     })
 }
 
-impl Lab {
-    async fn until_reconciled(&self, status: &str, reason: &str) -> WriteBoundary {
-        let has_condition = |b: Option<&WriteBoundary>| {
-            let status_of = b.and_then(|b| b.status.as_ref());
-            let found =
-                status_of.and_then(|s| s.conditions.iter().find(|c| c.type_ == on_boundary::RECONCILED));
-            found.is_some_and(|c| c.status == status && c.reason == reason)
-        };
-        self.until_boundary("provider", &format!("Reconciled={status} {reason}"), has_condition).await
-    }
+async fn until_reconciled(lab: &Lab, status: &str, reason: &str) -> WriteBoundary {
+    let has_condition = |b: Option<&WriteBoundary>| {
+        let status_of = b.and_then(|b| b.status.as_ref());
+        let found = status_of.and_then(|s| s.conditions.iter().find(|c| c.type_ == on_boundary::RECONCILED));
+        found.is_some_and(|c| c.status == status && c.reason == reason)
+    };
+    lab.until_boundary("provider", &format!("Reconciled={status} {reason}"), has_condition).await
+}
 
-    /// Runs `fencedlock ledger` as an on-call user with the documented permissions.
-    fn ledger(&self, url: Option<&str>, args: &[&str]) -> (i32, String) {
-        let kubeconfig = self.kubeconfig_of("on-call", || {
-            let namespace = &self.namespace;
-            self.plane.kubectl(&["create", "serviceaccount", "on-call", "-n", namespace], "");
-            let rule =
-                ["--verb=get,list", "--resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev"];
-            self.plane.kubectl(&[&["create", "role", "looks", "-n", namespace][..], &rule].concat(), "");
-            let user = format!("--serviceaccount={namespace}:on-call");
-            self.plane
-                .kubectl(&["create", "rolebinding", "looks", "--role=looks", &user, "-n", namespace], "");
-        });
-        let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
-        command.arg("ledger").args(args).env("KUBECONFIG", kubeconfig).env("USER", "on-call");
-        if let Some(url) = url {
-            command.env("FENCEDLOCK_DATABASE_URL", url);
-        }
-        let output = command.output().unwrap();
-        (
-            output.status.code().unwrap(),
-            String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
-        )
+/// Runs `fencedlock ledger` as an on-call user with the documented permissions.
+fn ledger_command(lab: &Lab, url: Option<&str>, args: &[&str]) -> (i32, String) {
+    let kubeconfig = lab.kubeconfig_of("on-call", || {
+        let namespace = &lab.namespace;
+        lab.plane.kubectl(&["create", "serviceaccount", "on-call", "-n", namespace], "");
+        let rule =
+            ["--verb=get,list", "--resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev"];
+        lab.plane.kubectl(&[&["create", "role", "looks", "-n", namespace][..], &rule].concat(), "");
+        let user = format!("--serviceaccount={namespace}:on-call");
+        lab.plane.kubectl(&["create", "rolebinding", "looks", "--role=looks", &user, "-n", namespace], "");
+    });
+    let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+    command.arg("ledger").args(args).env("KUBECONFIG", kubeconfig).env("USER", "on-call");
+    if let Some(url) = url {
+        command.env("FENCEDLOCK_DATABASE_URL", url);
     }
+    let output = command.output().unwrap();
+    (
+        output.status.code().unwrap(),
+        String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
+    )
 }
 
 /// End to end: the output of `print` is applied, and a charge without a response is reported and settled.
@@ -84,7 +79,7 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     let settlers = format!("people_{}", db.name);
     let path = file.to_str().unwrap();
     let roles = ["--writer-role", &db.writer, "--settler-role", &settlers, "--operator-role", &db.operator];
-    let (code, script) = lab.ledger(None, &[&["print", path][..], &roles].concat());
+    let (code, script) = ledger_command(&lab, None, &[&["print", path][..], &roles].concat());
     assert_eq!(code, 0, "{script}");
     let owner = &db.owner;
     let setup = format!(
@@ -105,14 +100,14 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
         "replay": "Ledger", "writeBoundaries": ["db", "provider"]}),
     )
     .await;
-    lab.until_reconciled("False", "LedgerNotFenced").await;
+    until_reconciled(&lab, "False", "LedgerNotFenced").await;
     let mut guard = boundary(&db, "Enforce");
     guard["postgres"]["tables"] =
         json!([{"schema": "public", "name": "t"}, {"schema": "public", "name": "charges"}]);
     lab.declare_boundary("db", guard).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
-    lab.until_reconciled("True", "Reconciled").await;
+    until_reconciled(&lab, "True", "Reconciled").await;
     let status = lab.until("a", "RiskAccepted", |s| s.verdict == Some(Verdict::RiskAccepted)).await;
     let message = condition_of(status.status.as_ref().unwrap(), "Compliant").message;
     assert!(message.contains("proven: \"db\""), "{message}");
@@ -130,7 +125,7 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     for step in ["select charges_begin('invoice-17')", "select charges_sent('invoice-17', 1)"] {
         assert_eq!(sqlstate(&worker, step).await, "ok", "{step}");
     }
-    let message = lab.until_reconciled("False", "OutcomesUnknown").await;
+    let message = until_reconciled(&lab, "False", "OutcomesUnknown").await;
     let message = message
         .status
         .unwrap()
@@ -164,7 +159,7 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
             .collect::<Vec<_>>()
     };
     let run = |url: Option<&str>, args: Vec<String>| {
-        lab.ledger(url, &args.iter().map(String::as_str).collect::<Vec<_>>())
+        ledger_command(&lab, url, &args.iter().map(String::as_str).collect::<Vec<_>>())
     };
     let (code, message) = run(None, arguments("list", &[]));
     assert!(code == 2 && message.contains("set FENCEDLOCK_DATABASE_URL"), "{message}");
@@ -196,12 +191,12 @@ async fn unknown_outcome_is_reported_listed_and_settled() {
     let listing: Value = serde_json::from_str(&message).unwrap();
     assert_eq!((code, &listing["operations"][0]["effect"]), (0, &json!("happened")));
     assert!(listing["operations"][0]["settledBy"].as_str().unwrap().contains("on-call"), "{message}");
-    lab.until_reconciled("True", "Reconciled").await;
+    until_reconciled(&lab, "True", "Reconciled").await;
     assert!(lab.until_event("Reconciled", "provider").await.contains("no operation"));
 
     // An unreadable ledger is reported, with no statement about its content.
     db.admin.batch_execute("drop view charges_repeated").await.unwrap();
-    let unread = lab.until_reconciled("Unknown", "LedgerUnread").await;
+    let unread = until_reconciled(&lab, "Unknown", "LedgerUnread").await;
     assert!(format!("{:?}", unread.status).contains("charges_repeated"), "{:?}", unread.status);
     std::fs::remove_file(file).unwrap();
 }

@@ -9,17 +9,18 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
+use fencedlock::api::{FencedLockStatus, Verdict};
+use fencedlock_lab::Lab;
+use fencedlock_test_servers::postgres::{Db, sqlstate, until};
+use fencedlock_testkit::{eventually_blocking, reserve_port, tools::tool};
+use serde_json::json;
+
 use crate::{
     clients::{client_path, receipts_database},
-    common::{eventually_blocking, reserve_port},
     external_locks::{external_lock, is_owned},
-    pg::{Db, sqlstate, until},
     postgres::boundary,
     recover::recover,
-    support::{Lab, plane::tool},
 };
-use fencedlock::api::{FencedLockStatus, Verdict};
-use serde_json::json;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 

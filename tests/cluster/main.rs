@@ -1,4 +1,4 @@
-//! Tests on a real control plane: etcd and kube-apiserver, started once for this binary (`support::plane`).
+//! Tests on a real control plane: etcd and kube-apiserver, started once for this binary (`fencedlock_lab::plane`).
 //! Each test has its own namespace, and runs the operator there with the chart's ServiceAccount and Role.
 //!
 //! Requires the binaries from `make tools`.
@@ -17,11 +17,10 @@ mod adoption;
 mod audit;
 mod bad_input;
 mod boundaries;
+mod browser;
 mod chart;
 mod clients;
 mod cluster_components;
-#[path = "../support/mod.rs"]
-mod common;
 mod compat;
 mod conformance;
 mod coverage;
@@ -42,15 +41,9 @@ mod leaving;
 mod ledger;
 mod lock_services;
 mod mysql;
-#[allow(dead_code, reason = "shared with tests/mysql, which uses the rest")]
-#[path = "../mysql/support.rs"]
-mod mysql_server;
 mod object_bypasses;
 mod objects;
 mod permissions;
-#[allow(dead_code, reason = "shared with tests/postgres, which uses the rest")]
-#[path = "../postgres/support/mod.rs"]
-mod pg;
 mod pinned_statuses;
 mod postgres;
 mod present;
@@ -58,9 +51,6 @@ mod problems;
 mod rbac_changes;
 mod recover;
 mod redis;
-#[allow(dead_code, reason = "shared with tests/redis, which uses the rest")]
-#[path = "../redis/support.rs"]
-mod redis_server;
 mod renewals;
 mod restore;
 mod revoke;
@@ -68,7 +58,6 @@ mod secrets;
 mod service_account;
 mod serving;
 mod status;
-mod support;
 mod ui;
 mod verdicts;
 mod worker;

@@ -1,19 +1,14 @@
 //! MySQL with a real operator, the command-line client as the worker, and the administrator's commands.
 
 use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_lab::{Lab, RunningOperator};
+use fencedlock_test_servers::mysql::{INSERT, NOT_OWNER, OK, Server, boundary, shared};
+use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
-use crate::{
-    common::eventually,
-    mysql_server::{INSERT, NOT_OWNER, OK, Server, boundary, shared},
-    postgres::critical_lock,
-    recover::recover,
-    revoke::revoke,
-    support::{Lab, lab::RunningOperator},
-    worker::WorkerProcess,
-};
+use crate::{postgres::critical_lock, recover::recover, revoke::revoke, worker::WorkerProcess};
 
 async fn start(lab: &Lab, server: &Server, lock: Value, boundary: &Value) -> RunningOperator {
     let secret = json!({"metadata": {"name": "mysql"}, "stringData": {"url": server.url("fencedlock"), "password": "fencedlock"}});

@@ -2,21 +2,22 @@
 
 use std::sync::LazyLock;
 
-use crate::{
-    common::eventually,
-    guard::{disable_guard, has_mutating_policy, policies, start_guarded_plane},
-    objects::{ObjectFixture, data, owner, spec},
-    support::plane::ControlPlane,
-};
 use fencedlock::{
     api::{BoundaryVerdict, GuardMode, conditions::boundary as on_boundary},
     boundary::{Activation, Backend, ExamineRequest, proof::Examination},
 };
+use fencedlock_lab::{lease::acquired_at, plane::ControlPlane};
+use fencedlock_testkit::eventually;
 use kube::{
     Api,
     api::{Patch, PatchParams, PostParams},
 };
 use serde_json::{Value, json};
+
+use crate::{
+    guard::{disable_guard, has_mutating_policy, policies, start_guarded_plane},
+    objects::{ObjectFixture, data, owner, spec},
+};
 
 /// A separate control plane, because cluster-wide permissions affect every boundary.
 static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("around"));
@@ -316,7 +317,7 @@ async fn verdict_depends_on_the_subject_of_a_bypass() {
     let namespace = objects.lab.namespace.clone();
     let _operator = objects.start_operator();
     objects.declare(spec("PodIdentity")).await;
-    objects.lab.lease("a").put(Some("worker-a"), Some(0), crate::support::lease::acquired_at(0)).await;
+    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
     objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
     let exec = policy_rule("create", "", "pods/exec", None);
     for (name, subject, verdict) in [

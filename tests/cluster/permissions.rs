@@ -3,15 +3,13 @@
 
 use std::time::Duration;
 
-use crate::{
-    common::eventually,
-    support::{Lab, lab::has_condition, lease::acquired_at},
-};
 use fencedlock::{
     api::{FencedLock, conditions::lock as on},
     epoch::grant::GrantState,
     operator::{Scope, Settings, check},
 };
+use fencedlock_lab::{Lab, condition, has_condition, lease::acquired_at};
+use fencedlock_testkit::eventually;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, api::PostParams};
 use serde_json::json;
@@ -104,7 +102,7 @@ async fn missing_permission_affects_only_its_namespace() {
     let forbidden = lab
         .until_in(&names[1], "a", "Forbidden", |s| has_condition(s, on::EPOCH_ACTIVE, "Unknown", "Forbidden"))
         .await;
-    let message = crate::support::lab::condition(&forbidden, on::EPOCH_ACTIVE).message;
+    let message = condition(&forbidden, on::EPOCH_ACTIVE).message;
     assert!(
         message.contains("leases.coordination.k8s.io")
             && message.contains(&names[1])
@@ -114,7 +112,7 @@ async fn missing_permission_affects_only_its_namespace() {
     assert_eq!(forbidden.status.as_ref().unwrap().epoch, None, "the epoch is frozen, not guessed");
 
     let no_pods = lab.until_in(&names[2], "a", "an epoch", |s| s.grant.is_some()).await;
-    let owner = crate::support::lab::condition(&no_pods, on::OWNER_UNIQUE);
+    let owner = condition(&no_pods, on::OWNER_UNIQUE);
     assert_eq!((owner.status.as_str(), owner.reason.as_str()), ("Unknown", "Forbidden"), "{}", owner.message);
 
     let silent = Api::<FencedLock>::namespaced(lab.admin.clone(), &names[3]).get("a").await.unwrap();
@@ -124,7 +122,7 @@ async fn missing_permission_affects_only_its_namespace() {
     let unreserved = lab
         .until_in(&names[4], "a", "Forbidden", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden"))
         .await;
-    let message = crate::support::lab::condition(&unreserved, on::EPOCH_ACTIVE).message;
+    let message = condition(&unreserved, on::EPOCH_ACTIVE).message;
     assert!(message.contains("configmaps") && message.contains(&names[4]), "{message}");
     assert_eq!(unreserved.status.as_ref().unwrap().epoch, None);
 
@@ -132,7 +130,7 @@ async fn missing_permission_affects_only_its_namespace() {
     let unlisted = lab
         .until_in(&names[5], "a", "Forbidden", |s| has_condition(s, on::EPOCH_ACTIVE, "False", "Forbidden"))
         .await;
-    let message = crate::support::lab::condition(&unlisted, on::EPOCH_ACTIVE).message;
+    let message = condition(&unlisted, on::EPOCH_ACTIVE).message;
     assert!(message.contains("writeboundaries.fencedlock.dev") && message.contains(&names[5]), "{message}");
     assert_eq!(unlisted.status.unwrap().grant.unwrap().state, GrantState::Pending);
 
@@ -180,7 +178,7 @@ async fn locks_recover_when_a_permission_is_restored() {
     lab.until("a", "a verdict", |s| s.reason.as_deref() == Some("CannotEnforce")).await;
     let rules = revoke_access(&lab, &lab.namespace, "writeboundaries");
     let forbidden = lab.until("a", "Forbidden", |s| s.reason.as_deref() == Some("Forbidden")).await;
-    let message = crate::support::lab::condition(&forbidden, on::BOUNDARY_REGISTERED).message;
+    let message = condition(&forbidden, on::BOUNDARY_REGISTERED).message;
     assert!(
         message.contains("writeboundaries.fencedlock.dev") && message.contains("grant it that permission"),
         "{message}"

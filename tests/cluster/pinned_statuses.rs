@@ -22,7 +22,8 @@ use kube::{Api, ResourceExt, api::ListParams};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::{common::eventually, support::Lab};
+use fencedlock_lab::Lab;
+use fencedlock_testkit::eventually;
 
 type ExamineResult = Result<Report, ExamineError>;
 

@@ -3,19 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::{
-    common::eventually,
-    pg::{Db, connect, sqlstate, text},
-    support::{
-        Lab,
-        lab::{RunningOperator, condition_of, is_active},
-        lease::acquired_at,
-    },
-};
 use fencedlock::{
     api::{
         BoundaryVerdict, GuardMode, Verdict, WriteBoundary, WriteBoundaryStatus,
-        conditions::boundary as on_boundary, conditions::lock as on,
+        conditions::{boundary as on_boundary, lock as on},
     },
     boundary::{
         Backend, ExamineRequest,
@@ -23,82 +14,24 @@ use fencedlock::{
         postgres::{BoundaryRef, ConnectionSource, Postgres},
     },
 };
-use k8s_openapi::{
-    api::{core::v1::Secret, events::v1::Event, rbac::v1::RoleBinding},
-    jiff::Timestamp,
+use fencedlock_lab::{
+    Lab, RunningOperator, condition_of, is_active, lease::acquired_at, plane::ControlPlane,
 };
+use fencedlock_test_servers::postgres::{Db, connect, sqlstate, text};
+use fencedlock_testkit::eventually;
+use k8s_openapi::{api::core::v1::Secret, jiff::Timestamp};
 use kube::{
     Api, ResourceExt,
     api::{DeleteParams, Patch, PatchParams, PostParams},
 };
 use serde_json::{Value, json};
 
-impl Lab {
-    /// Creates a Secret with the operator's database URL, and lets the operator read it.
-    pub async fn share_secret(&self, db: &Db) {
-        let secret = json!({"metadata": {"name": "db"}, "stringData": {"url": db.url(&db.operator)}});
-        Api::<Secret>::namespaced(self.admin.clone(), &self.namespace)
-            .create(&PostParams::default(), &serde_json::from_value(secret).unwrap())
-            .await
-            .unwrap();
-        self.bind_secrets().await;
-    }
-
-    pub async fn bind_secrets(&self) {
-        let role = json!({
-            "apiVersion": "rbac.authorization.k8s.io/v1",
-            "kind": "Role",
-            "metadata": {"name": "fencedlock-secrets", "namespace": self.namespace},
-            "rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}],
-        });
-        self.plane.kubectl(&["apply", "-f", "-"], &role.to_string());
-        let binding = json!({
-            "metadata": {"name": "fencedlock-secrets"},
-            "roleRef": {
-                "apiGroup": "rbac.authorization.k8s.io",
-                "kind": "Role",
-                "name": "fencedlock-secrets",
-            },
-            "subjects": [{"kind": "ServiceAccount", "name": "fencedlock", "namespace": self.namespace}],
-        });
-        Api::<RoleBinding>::namespaced(self.admin.clone(), &self.namespace)
-            .create(&PostParams::default(), &serde_json::from_value(binding).unwrap())
-            .await
-            .unwrap();
-    }
-
-    pub fn claim(&self, epoch: u64, holder: &str) -> String {
-        format!("{}/a={epoch}@{holder}", self.namespace)
-    }
-
-    /// Sets how long the boundary waits for open transactions before terminating them.
-    pub async fn patience(&self, patience: &str) {
-        let patch = json!({"spec": {"postgres": {"patience": patience}}});
-        self.boundaries().patch("db", &PatchParams::default(), &Patch::Merge(patch)).await.unwrap();
-    }
-
-    async fn until_verdict(&self, verdict: BoundaryVerdict, reason: &str) -> WriteBoundaryStatus {
-        let predicate = |b: Option<&WriteBoundary>| {
-            b.and_then(|b| b.status.as_ref())
-                .is_some_and(|s| s.verdict == Some(verdict) && s.reason.as_deref() == Some(reason))
-        };
-        self.until_boundary("db", &format!("{verdict:?} {reason}"), predicate).await.status.unwrap()
-    }
-
-    /// Waits for an Event about an object, and returns its note.
-    pub async fn until_event(&self, reason: &str, object: &str) -> String {
-        let api = Api::<Event>::namespaced(self.admin.clone(), &self.namespace);
-        let matches = |event: &&Event| {
-            event.reason.as_deref() == Some(reason)
-                && event.regarding.as_ref().and_then(|o| o.name.as_deref()) == Some(object)
-        };
-        eventually(&format!("Event {reason} about {object}"), async || {
-            let events = api.list(&kube::api::ListParams::default()).await.unwrap();
-            let note = events.iter().find(matches).map(|event| event.note.clone().unwrap_or_default());
-            note.ok_or_else(|| events.into_iter().map(|e| (e.reason, e.note)).collect::<Vec<_>>())
-        })
-        .await
-    }
+async fn until_verdict(lab: &Lab, verdict: BoundaryVerdict, reason: &str) -> WriteBoundaryStatus {
+    let predicate = |b: Option<&WriteBoundary>| {
+        b.and_then(|b| b.status.as_ref())
+            .is_some_and(|s| s.verdict == Some(verdict) && s.reason.as_deref() == Some(reason))
+    };
+    lab.until_boundary("db", &format!("{verdict:?} {reason}"), predicate).await.status.unwrap()
 }
 
 pub fn boundary(db: &Db, mode: &str) -> Value {
@@ -138,15 +71,6 @@ pub async fn enforced(lab: &Lab, db: &Db) -> RunningOperator {
     lab.until_active("a", 1, "x").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
     operator
-}
-
-impl Lab {
-    /// Starts an operator with a timeout long enough for real databases.
-    pub async fn operator_with_defaults(&self) -> RunningOperator {
-        let scope = fencedlock::operator::Scope::Namespaces(vec![self.namespace.clone()]);
-        let settings = fencedlock::operator::Settings { scope, ..fencedlock::operator::Settings::default() };
-        self.operator_with_settings(self.operator_client().await, settings, self.built_in_backends().await)
-    }
 }
 
 /// The database refuses a former owner that never checks its lock again.
@@ -261,7 +185,7 @@ async fn observing_comes_first_and_enforcing_is_one_edit() {
     lab.patch_boundary("db", json!({"mode": null})).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
-    lab.until_verdict(BoundaryVerdict::Unproven, "Observing").await;
+    until_verdict(&lab, BoundaryVerdict::Unproven, "Observing").await;
     lab.until("a", "the default mode", |status| {
         let entry = status.boundaries.first().filter(|entry| entry.observed_generation == Some(2));
         entry.is_some_and(|entry| entry.mode == Some(fencedlock::api::GuardMode::Observe))
@@ -290,7 +214,7 @@ async fn observing_comes_first_and_enforcing_is_one_edit() {
         .patch("db", &PatchParams::default(), &Patch::Merge(json!({"spec": {"mode": "Enforce"}})))
         .await
         .unwrap();
-    let status = lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     assert_eq!(status.observed, None);
     assert_eq!(sqlstate(&etl, "update t set v = v").await, "FL001");
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
@@ -304,7 +228,7 @@ async fn bypass_and_its_removal_are_detected() {
     let db = Db::new().await;
     let _operator = enforced(&lab, &db).await;
     db.admin.batch_execute(&format!("grant trigger on t to {}", db.writer)).await.unwrap();
-    let status = lab.until_verdict(BoundaryVerdict::Violated, "BypassFound").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Violated, "BypassFound").await;
     let free = status.conditions.iter().find(|c| c.type_ == on_boundary::BYPASS_FREE).unwrap();
     assert!(
         free.status == "False" && free.message.contains(&format!("{:?} has TRIGGER on public.t", db.writer)),
@@ -321,7 +245,7 @@ async fn bypass_and_its_removal_are_detected() {
 
     let trigger = text(&db.admin, "select tgname from pg_trigger where tgrelid = 't'::regclass").await;
     db.admin.batch_execute(&format!("drop trigger \"{trigger}\" on t")).await.unwrap();
-    let status = lab.until_verdict(BoundaryVerdict::Violated, "GuardAltered").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Violated, "GuardAltered").await;
     let installed = status.conditions.iter().find(|c| c.type_ == on_boundary::GUARD_INSTALLED).unwrap();
     assert!(
         installed.status == "False" && installed.message.contains("the trigger on public.t is missing"),
@@ -329,7 +253,7 @@ async fn bypass_and_its_removal_are_detected() {
         installed.message
     );
     // The lock may not have been reevaluated yet: only the boundary shows that the guard is back.
-    lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
     assert_eq!(
         sqlstate(&connect(&db.url(&db.writer)).await, "update t set v = v").await,
@@ -346,7 +270,7 @@ async fn replica_does_not_overwrite_a_newer_finding() {
     lab.declare_boundary("db", memory_boundary("a")).await;
     lab.declare_spec("a", critical_lock()).await;
     let _operator = lab.operator_with(&[&lab.namespace], Arc::new(backends.clone())).await;
-    lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     // Another replica records a finding, minutes before this one's next examination.
     let bypass = fencedlock::boundary::proof::Bypass {
         by_writer: true,
@@ -393,9 +317,9 @@ async fn fence_above_the_grant_updates_the_verdict_and_epoch() {
         "FL002"
     );
     db.admin.batch_execute("drop schema fencedlock cascade").await.unwrap();
-    let status = lab.until_verdict(BoundaryVerdict::Violated, "GuardAltered").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Violated, "GuardAltered").await;
     assert!(status.conditions.iter().any(|c| c.message.contains("is missing from this database")));
-    lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
 }
 
@@ -571,7 +495,7 @@ async fn a_conditional_update_is_proven_and_its_limits_are_accepted() {
     let contract = Patch::Merge(json!({"spec": {"contract": "AfterAcceptance"}}));
     lab.locks().patch("a", &PatchParams::default(), &contract).await.unwrap();
     lab.until_active("a", 1, "x").await;
-    let status = lab.until_verdict(BoundaryVerdict::Unproven, "LimitNotAccepted").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Unproven, "LimitNotAccepted").await;
     let proven = condition_of_boundary(&status, on_boundary::PROVEN);
     for limit in ["EpochNotBounded", "EpochNotBoundToHolder", "NobodyNotRefused"] {
         assert!(
@@ -592,7 +516,7 @@ async fn a_conditional_update_is_proven_and_its_limits_are_accepted() {
         "expires": Timestamp::now() + Duration::from_hours(24),
     });
     edit(json!({"riskAcceptance": accepted})).await;
-    let status = lab.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+    let status = until_verdict(&lab, BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
     assert!(serde_json::to_vec(&status).unwrap().len() < 8_192, "a status stays small");
     let activated = condition_of_boundary(&status, on_boundary::ACTIVATED);
     assert_eq!((activated.status.as_str(), activated.reason.as_str()), ("True", "NotRequired"));
@@ -600,13 +524,13 @@ async fn a_conditional_update_is_proven_and_its_limits_are_accepted() {
 
     // Without the epoch comparison, the boundary is violated within one interval, and the defect is named.
     edit(json!({"postgres": {"conditionalUpdate": statement("true")}})).await;
-    let status = lab.until_verdict(BoundaryVerdict::Violated, "ProbeFailed").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Violated, "ProbeFailed").await;
     let proven = condition_of_boundary(&status, on_boundary::PROVEN);
     assert!(proven.message.contains("UnconditionalUpdate"), "{proven:?}");
     lab.until("a", "Violated", |s| s.verdict == Some(Verdict::Violated)).await;
     // A statement that cannot run is inconclusive, never proven, and the error names the field.
     edit(json!({"postgres": {"conditionalUpdate": statement("no such column")}})).await;
-    let status = lab.until_verdict(BoundaryVerdict::Unproven, "Inconclusive").await;
+    let status = until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
     let proven = condition_of_boundary(&status, on_boundary::PROVEN);
     assert!(
         proven.message.contains("spec.postgres.conditionalUpdate.statement: does not parse"),
@@ -629,7 +553,7 @@ fn condition_of_boundary<'a>(
 /// next owner.
 #[tokio::test]
 async fn api_server_restart_leaves_the_database_guarded() {
-    let plane = crate::support::plane::ControlPlane::start("restart-postgres").for_this_test();
+    let plane = ControlPlane::start("restart-postgres").for_this_test();
     plane.install_crds();
     let lab = Lab::on(plane).await;
     let db = Db::new().await;
@@ -644,7 +568,7 @@ async fn api_server_restart_leaves_the_database_guarded() {
     lab.until_active("a", 2, "y").await;
     assert_eq!(sqlstate(&owner, "update t set v = 'late'").await, "FL002");
     assert_eq!(sqlstate(&successor, "update t set v = 'y'").await, "ok");
-    lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
     // There are no finalizers, and the guard outlives its lock and boundary.
     lab.boundaries().delete("db", &DeleteParams::default()).await.unwrap();
     lab.locks().delete("a", &DeleteParams::default()).await.unwrap();
@@ -691,7 +615,7 @@ async fn invalid_secret_is_reported_and_fixable_without_a_restart() {
     put(json!({"url": db.url(&db.operator).replace(&format!(":{}@", db.operator), ":hunter2@")})).await;
     until_message("password authentication failed").await;
     put(json!({"url": db.url(&db.operator)})).await;
-    lab.until_verdict(BoundaryVerdict::Unproven, "Observing").await;
+    until_verdict(&lab, BoundaryVerdict::Unproven, "Observing").await;
 }
 
 /// A restarted operator keeps its proofs and writes nothing. A finding remains until the next examination.
@@ -739,9 +663,9 @@ async fn a_restart_forgets_no_proof_and_writes_nothing() {
     lab.boundaries().replace_status("db", &PostParams::default(), &old).await.unwrap();
     db.admin.batch_execute("alter table t rename to hidden").await.unwrap();
     let _last = lab.operator_with_defaults().await;
-    lab.until_verdict(BoundaryVerdict::Unproven, "Inconclusive").await;
+    until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
     db.admin.batch_execute("alter table hidden rename to t").await.unwrap();
-    lab.until_verdict(BoundaryVerdict::Proven, "AllProbesPassed").await;
+    until_verdict(&lab, BoundaryVerdict::Proven, "AllProbesPassed").await;
 }
 
 /// No scheduled examination is due during this test: the catalogue check brings each verdict.
@@ -758,13 +682,13 @@ async fn a_created_and_a_renamed_table_are_noticed_between_examinations() {
     lab.declare_spec("a", critical_lock()).await;
     lab.lease("a").put(Some("migration"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "migration").await;
-    lab.until_verdict(BoundaryVerdict::Unproven, "Inconclusive").await;
+    until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await;
 
     db.create_table("t", "(id int)").await;
     lab.until("a", "Enforced", |s| s.verdict == Some(Verdict::Enforced)).await;
     assert_eq!(sqlstate(&db.session(&db.writer).await, "delete from t").await, "FL001");
     db.admin.batch_execute("alter table t rename to old").await.unwrap();
-    assert_eq!(lab.until_verdict(BoundaryVerdict::Unproven, "Inconclusive").await.proof, None);
+    assert_eq!(until_verdict(&lab, BoundaryVerdict::Unproven, "Inconclusive").await.proof, None);
     lab.until("a", "Unproven", |s| s.verdict == Some(Verdict::Unproven)).await;
 }
 

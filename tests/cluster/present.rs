@@ -5,22 +5,20 @@ use std::net::SocketAddr;
 use fencedlock::api::{
     BoundaryVerdict, Extended, FencedLock, Verdict, WriteBoundary, conditions::lock as on,
 };
+use fencedlock_lab::{Lab, RunningOperator, condition, has_condition, is_active, lease::acquired_at};
+use fencedlock_test_servers::{
+    mysql as mysql_server,
+    postgres::{Db, sqlstate},
+    redis as redis_server,
+};
+use fencedlock_testkit::{eventually, proxy::Proxy};
 use k8s_openapi::{api::core::v1::Secret, jiff::SignedDuration};
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 
 use crate::{
-    common::eventually,
-    mysql_server,
-    pg::{Db, sqlstate},
     postgres::{boundary, critical_lock, enforced},
-    redis_server, serving,
-    support::{
-        Lab,
-        lab::{RunningOperator, condition, has_condition, is_active},
-        lease::acquired_at,
-        proxy::Proxy,
-    },
+    serving,
 };
 
 /// Removes the tests' short proof interval, so that only a poll can notice a change in time.

@@ -3,61 +3,44 @@
 use std::process::Command;
 
 use fencedlock::api::Verdict;
+use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, Server, sqlstate};
+use fencedlock_testkit::{eventually, tools::tool};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{eventually, tools::tool},
-    pg::{Db, Server, sqlstate},
-    postgres::{boundary, critical_lock, enforced},
-    support::{Lab, lab::RunningOperator, lease::acquired_at},
-};
+use crate::postgres::{boundary, critical_lock, enforced};
 
 /// A name that breaks out of any SQL, YAML or shell quoting that is wrong.
 const ADMINISTRATOR: &str = "d'b\"a $(false): x";
 
-impl Lab {
-    /// Waits until `kubectl get` shows a reason for lock `a`. Returns the output of `fencedlock status`, which must
-    /// begin its list with the same one.
-    pub async fn until_problem(&self, reason: &str) -> String {
-        eventually(reason, async || {
-            let table = self.plane.kubectl(&["get", "fl", "a", "-n", &self.namespace], "");
-            let status = self.fencedlock(&["status", "a"]);
-            let is_shown =
-                table.contains(&format!(" {reason} ")) && status.contains(&format!("  1. {reason}"));
-            if is_shown { Ok(status) } else { Err(table + &status) }
-        })
-        .await
-    }
+/// Waits until the fixes contain all of `expected`, then runs the SQL and the commands as printed.
+async fn apply_fixes(lab: &Lab, server: &Server, db: &Db, expected: &[&str]) {
+    let fixes = eventually("the fixes", async || {
+        let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
+        let is_complete = expected.iter().all(|part| fixes.contains(part));
+        if is_complete { Ok(fixes) } else { Err(fixes + &lab.fencedlock(&["status", "a"])) }
+    })
+    .await;
+    let status = lab.fencedlock(&["status", "a"]);
+    assert!(!status.contains(" more)") && !status.contains("Conditions:"), "{status}");
+    let (sql, shell): (Vec<_>, Vec<_>) =
+        fixes.split("\n\n").partition(|paragraph| paragraph.starts_with("--"));
+    db.admin.batch_execute(&sql.join("\n")).await.expect(&fixes);
+    let path = format!("{}:{}", tool("kubectl").parent().unwrap().display(), std::env::var("PATH").unwrap());
+    let output = Command::new("bash")
+        .args(["-eo", "pipefail", "-c", &shell.join("\n")])
+        .envs([("PATH", path), ("URL_FOR_DB", verified_url(db))])
+        .envs([("KUBECONFIG", &lab.plane.kubeconfig), ("CA_FOR_DB", &server.dir.join("ca.crt"))])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{fixes}\n{output:?}");
+}
 
-    /// Waits until the fixes contain all of `expected`, then runs the SQL and the commands as printed.
-    async fn apply_fixes(&self, server: &Server, db: &Db, expected: &[&str]) {
-        let fixes = eventually("the fixes", async || {
-            let fixes = self.fencedlock(&["status", "a", "--fixes"]);
-            let is_complete = expected.iter().all(|part| fixes.contains(part));
-            if is_complete { Ok(fixes) } else { Err(fixes + &self.fencedlock(&["status", "a"])) }
-        })
-        .await;
-        let status = self.fencedlock(&["status", "a"]);
-        assert!(!status.contains(" more)") && !status.contains("Conditions:"), "{status}");
-        let (sql, shell): (Vec<_>, Vec<_>) =
-            fixes.split("\n\n").partition(|paragraph| paragraph.starts_with("--"));
-        db.admin.batch_execute(&sql.join("\n")).await.expect(&fixes);
-        let path =
-            format!("{}:{}", tool("kubectl").parent().unwrap().display(), std::env::var("PATH").unwrap());
-        let output = Command::new("bash")
-            .args(["-eo", "pipefail", "-c", &shell.join("\n")])
-            .envs([("PATH", path), ("URL_FOR_DB", verified_url(db))])
-            .envs([("KUBECONFIG", &self.plane.kubeconfig), ("CA_FOR_DB", &server.dir.join("ca.crt"))])
-            .output()
-            .unwrap();
-        assert!(output.status.success(), "{fixes}\n{output:?}");
-    }
-
-    fn replace_secret(&self, key: &str, url: &str) {
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": {key: url}});
-        self.plane.kubectl(&["delete", "secret", "db", "--ignore-not-found", "-n", &self.namespace], "");
-        self.plane.kubectl(&["create", "-n", &self.namespace, "-f", "-"], &secret.to_string());
-    }
+fn replace_secret(lab: &Lab, key: &str, url: &str) {
+    let secret =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "stringData": {key: url}});
+    lab.plane.kubectl(&["delete", "secret", "db", "--ignore-not-found", "-n", &lab.namespace], "");
+    lab.plane.kubectl(&["create", "-n", &lab.namespace, "-f", "-"], &secret.to_string());
 }
 
 fn verified_url(db: &Db) -> String {
@@ -106,12 +89,12 @@ async fn fix_the_database_and_enforce(lab: &Lab, server: &Server, db: &Db) {
         "ACCEPTS A RISK",
         "Observing at write boundary db",
     ];
-    lab.apply_fixes(server, db, &everything).await;
+    apply_fixes(lab, server, db, &everything).await;
     assert!(
         !lab.fencedlock(&["status", "a", "--fixes"]).contains("mode:"),
         "the switch is not known to be safe yet"
     );
-    lab.apply_fixes(server, db, &["mode: \"Enforce\""]).await;
+    apply_fixes(lab, server, db, &["mode: \"Enforce\""]).await;
     lab.until("a", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
     eventually("no problem", async || lab.fencedlock(&["status", "a", "--fixes"]).contains("nothing to fix"))
         .await;
@@ -124,10 +107,10 @@ async fn the_printed_fixes_lead_to_enforced_in_four_rounds() {
     // An administrator can bypass every guard on its server.
     let (lab, server) = (Lab::new().await, Server::start("four-rounds", &[]));
     let db = Db::on(&server).await;
-    lab.replace_secret("uri", &verified_url(&db).replacen("@", "p@ss/word@", 1));
+    replace_secret(&lab, "uri", &verified_url(&db).replacen("@", "p@ss/word@", 1));
     let _operator = declare_with_mistakes(&lab, &db).await;
-    lab.apply_fixes(&server, &db, &["writeBoundaries:", "create rolebinding"]).await;
-    lab.apply_fixes(&server, &db, &["SecretKeyMissing", "create secret"]).await;
+    apply_fixes(&lab, &server, &db, &["writeBoundaries:", "create rolebinding"]).await;
+    apply_fixes(&lab, &server, &db, &["SecretKeyMissing", "create secret"]).await;
     fix_the_database_and_enforce(&lab, &server, &db).await;
 }
 
@@ -164,10 +147,10 @@ async fn each_setup_error_has_a_reason_of_its_own() {
         ("url", verified_url(&db), "TlsFailed"),
         ("url", good.replacen("@", "wrong@", 1), "LoginFailed"),
     ] {
-        lab.replace_secret(key, &url);
+        replace_secret(&lab, key, &url);
         expect(reason, json!({})).await;
     }
-    lab.replace_secret("url", &good);
+    replace_secret(&lab, "url", &good);
     expect("RoleMissing", json!({"writerRoles": ["no_such_role"]})).await;
     expect("PrivilegeMissing", json!({"writerRoles": ["pg_monitor"]})).await;
     let tables = json!([{"schema": "public", "name": "no_such_table"}]);

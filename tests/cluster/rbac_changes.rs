@@ -3,19 +3,18 @@
 use std::time::Duration;
 
 use fencedlock::api::{BoundaryVerdict, Verdict};
+use fencedlock_lab::{
+    Lab, RunningOperator,
+    lease::acquired_at,
+    requests::{JSON, Requester},
+    service_account::{ACCOUNT, BOUNDARY, Fixture, LOCK},
+};
+use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
 
 use crate::{
-    common::eventually,
     objects::{ObjectFixture, evidence::install_crd, spec},
-    service_account::fixture::{ACCOUNT, BOUNDARY, Fixture, LOCK},
     serving,
-    support::{
-        Lab,
-        lab::RunningOperator,
-        lease::acquired_at,
-        requests::{JSON, Requester},
-    },
 };
 
 /// Gives a ServiceAccount of the lab one permission in the lab's namespace.

@@ -8,19 +8,20 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    pg::{Db, sqlstate},
-    postgres::{critical_lock, enforced},
-    revoke::memory_boundary,
-    support::{Lab, lease::acquired_at},
-};
 use fencedlock::{
     api::{FencedLock, WriteBoundary},
     boundary::memory::{Behaviour, MemoryBackends},
 };
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, api::DeleteParams};
 use serde_json::json;
+
+use crate::{
+    postgres::{critical_lock, enforced},
+    revoke::memory_boundary,
+};
 
 /// Kubeconfig of an on-call user with the documented permissions.
 pub fn on_call(lab: &Lab) -> PathBuf {
@@ -342,7 +343,7 @@ async fn incomplete_recovery_stays_incomplete_on_retry() {
     let _operator = enforced(&lab, &db).await;
     let function = "select oid::regprocedure from pg_proc where proname like 'db\\_%\\_activate' and \
         proname not like '%canary%'";
-    let function = crate::pg::text(&db.admin, function).await;
+    let function = text(&db.admin, function).await;
     db.admin.batch_execute(&format!("alter function {function} owner to postgres")).await.unwrap();
     let owner = db.session_with_claim(&lab.claim(1, "x")).await;
     for _ in 0..2 {

@@ -1,18 +1,15 @@
 //! Redis with a real operator: unmodified applications take a lock with `fencedlock run`, and the server
 //! refuses the former owner.
 
-use crate::{
-    common::eventually,
-    drill::on_call,
-    recover::recover,
-    redis_server::Server,
-    support::{Lab, lab::is_active},
-    worker::WorkerProcess,
-};
 use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
+use fencedlock_lab::{Lab, is_active, lease::acquired_at};
+use fencedlock_test_servers::redis::Server;
+use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
+
+use crate::{drill::on_call, recover::recover, worker::WorkerProcess};
 
 pub fn boundary(mode: &str) -> Value {
     json!({"lockRef": {"name": "a"}, "type": "Redis", "mode": mode, "proof": {"interval": "10s"},
@@ -20,40 +17,37 @@ pub fn boundary(mode: &str) -> Value {
             "exemptUsers": [{"user": "adm", "reason": "break-glass"}]}})
 }
 
-impl Lab {
-    /// Declares a lock with a Redis boundary, and waits for the boundary's verdict.
-    async fn declare_redis_lock(
-        &self,
-        server: &Server,
-        mode: &str,
-        verdict: BoundaryVerdict,
-    ) -> WriteBoundary {
-        self.declare_redis_lock_with(json!({"url": server.url("fencedlock", "op")}), boundary(mode), verdict)
-            .await
-    }
+/// Declares a lock with a Redis boundary, and waits for the boundary's verdict.
+async fn declare_redis_lock(
+    lab: &Lab,
+    server: &Server,
+    mode: &str,
+    verdict: BoundaryVerdict,
+) -> WriteBoundary {
+    declare_redis_lock_with(lab, json!({"url": server.url("fencedlock", "op")}), boundary(mode), verdict)
+        .await
+}
 
-    async fn declare_redis_lock_with(
-        &self,
-        secret: Value,
-        spec: Value,
-        verdict: BoundaryVerdict,
-    ) -> WriteBoundary {
-        let secret = json!({"metadata": {"name": "redis"}, "stringData": secret});
-        let secrets = Api::<Secret>::namespaced(self.admin.clone(), &self.namespace);
-        secrets.create(&PostParams::default(), &serde_json::from_value(secret).unwrap()).await.unwrap();
-        self.bind_secrets().await;
-        self.declare_boundary("redis", spec).await;
-        let lock = json!({
-            "class": "CorrectnessCritical",
-            "purpose": "p",
-            "coordinator": {"lease": {"name": "a"}},
-            "writeBoundaries": ["redis"],
-        });
-        self.declare_spec("a", lock).await;
-        let has_verdict =
-            |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.verdict) == Some(verdict);
-        self.until_boundary("redis", &format!("{verdict:?}"), has_verdict).await
-    }
+async fn declare_redis_lock_with(
+    lab: &Lab,
+    secret: Value,
+    spec: Value,
+    verdict: BoundaryVerdict,
+) -> WriteBoundary {
+    let secret = json!({"metadata": {"name": "redis"}, "stringData": secret});
+    let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
+    secrets.create(&PostParams::default(), &serde_json::from_value(secret).unwrap()).await.unwrap();
+    lab.bind_secrets().await;
+    lab.declare_boundary("redis", spec).await;
+    let lock = json!({
+        "class": "CorrectnessCritical",
+        "purpose": "p",
+        "coordinator": {"lease": {"name": "a"}},
+        "writeBoundaries": ["redis"],
+    });
+    lab.declare_spec("a", lock).await;
+    let has_verdict = |b: Option<&WriteBoundary>| b.and_then(|b| b.status.as_ref()?.verdict) == Some(verdict);
+    lab.until_boundary("redis", &format!("{verdict:?}"), has_verdict).await
 }
 
 /// A worker's `fencedlock run` stalls, so its Lease expires while its command keeps writing.
@@ -62,7 +56,7 @@ async fn an_unmodified_program_is_refused_as_soon_as_another_owner_begins() {
     let lab = Lab::new().await;
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
-    lab.declare_redis_lock(&server, "Enforce", BoundaryVerdict::Proven).await;
+    declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
     lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
 
     let url = format!("redis://app:unused@127.0.0.1:{}/0", server.port);
@@ -103,7 +97,7 @@ async fn a_successor_without_a_password_hash_still_locks_out_the_former_owner() 
     let lab = Lab::new().await;
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
-    lab.declare_redis_lock(&server, "Enforce", BoundaryVerdict::Proven).await;
+    declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
     let former = format!("x_{}", "a".repeat(64));
     lab.lease("a").put(Some(&former), Some(0), None).await;
     lab.until_active("a", 1, &former).await;
@@ -123,7 +117,7 @@ async fn a_drill_with_real_workers_shows_the_refusal() {
     let lab = Lab::new().await;
     let server = Server::new();
     let _operator = lab.operator_with_defaults().await;
-    lab.declare_redis_lock(&server, "Enforce", BoundaryVerdict::Proven).await;
+    declare_redis_lock(&lab, &server, "Enforce", BoundaryVerdict::Proven).await;
     lab.until("a", "its boundary", |s| s.is_enforced_at_redis()).await;
     // If the worker is suspended while it is connected, the takeover closes that connection. Only the retry
     // logs in again, and the server counts only refused logins.
@@ -152,14 +146,14 @@ async fn unrestricted_server_is_reported() {
     let server = Server::new();
     server.query("ACL SETUSER default ~* +@all").await;
     let _operator = lab.operator_with_defaults().await;
-    let declared = lab.declare_redis_lock(&server, "Observe", BoundaryVerdict::Unproven).await;
+    let declared = declare_redis_lock(&lab, &server, "Observe", BoundaryVerdict::Unproven).await;
     let reports_default_user = |b: Option<&WriteBoundary>| {
         let observed = b.and_then(|b| b.status.as_ref()?.observed.as_ref()?.last.as_ref());
         observed.is_some_and(|last| last.contains("user \"default\""))
     };
     lab.until_boundary("redis", "the user that Enforce would refuse", reports_default_user).await;
     assert_eq!(declared.spec.mode, Some(fencedlock::api::GuardMode::Observe));
-    lab.lease("a").put(Some("unprepared"), Some(0), crate::support::lease::acquired_at(0)).await;
+    lab.lease("a").put(Some("unprepared"), Some(0), acquired_at(0)).await;
     lab.until("a", "its owner", |s| is_active(s, 1, "unprepared")).await;
     lab.boundaries()
         .patch(
@@ -187,7 +181,8 @@ async fn the_verdict_follows_the_users_of_a_server_with_mutual_tls() {
     spec.as_object_mut().unwrap().remove("proof");
     spec["redis"]["exemptUsers"].as_array_mut().unwrap().push(json!({"user": "default", "reason": "shared"}));
     let _operator = lab.operator_with_defaults().await;
-    lab.declare_redis_lock_with(
+    declare_redis_lock_with(
+        &lab,
         json!({"url": url, "ca.crt": certificate, "tls.crt": certificate, "tls.key": key}),
         spec,
         BoundaryVerdict::Proven,

@@ -1,8 +1,8 @@
 //! A steady state causes no writes, according to the API server's audit log. A takeover is the positive
 //! control.
 
-use crate::support::{Lab, lab::is_active, lease::acquired_at};
 use fencedlock::api::conditions::lock as on;
+use fencedlock_lab::{Lab, is_active, lease::acquired_at};
 
 /// Counts the operator's write requests for objects with this name.
 fn writes(lab: &Lab, name: &str) -> usize {

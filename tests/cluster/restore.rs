@@ -1,15 +1,16 @@
 //! Real restores of etcd, the database or both, and a namespace that moves to another cluster. Afterwards the
 //! next epoch exceeds all earlier ones, and former owners are refused.
 
+use fencedlock::api::{Verdict, WriteBoundary};
+use fencedlock_lab::{Lab, admin, epoch, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate};
+use kube::api::DeleteParams;
+
 use crate::{
     guard::start_guarded_plane,
-    pg::{Db, sqlstate},
     postgres::{boundary, critical_lock, enforced},
     recover::{recover, run_tool},
-    support::{Lab, lab::admin, lab::epoch, lease::acquired_at},
 };
-use fencedlock::api::{Verdict, WriteBoundary};
-use kube::api::DeleteParams;
 
 /// A database dump, deleted on drop.
 struct Dump(std::path::PathBuf);

@@ -7,19 +7,20 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    objects::{ObjectFixture, data, spec},
-    pg::{Db, sqlstate},
-    postgres::{critical_lock, enforced, guarded, roll_back_fence},
-    support::{Lab, lab::has_condition, lease::acquired_at},
-    worker::WorkerProcess,
-};
 use fencedlock::{
     api::{FencedLockStatus, Verdict, conditions::lock as on},
     boundary::memory::{Behaviour, MemoryBackends},
     epoch::{Epoch, grant::GrantState},
 };
+use fencedlock_lab::{Lab, has_condition, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text};
 use serde_json::json;
+
+use crate::{
+    objects::{ObjectFixture, data, spec},
+    postgres::{critical_lock, enforced, guarded, roll_back_fence},
+    worker::WorkerProcess,
+};
 
 /// Kubeconfig of an on-call user with the documented permissions.
 fn on_call(lab: &Lab) -> PathBuf {
@@ -224,7 +225,7 @@ async fn the_database_refuses_a_revoked_owner() {
     assert_eq!(code, 0, "{output}{error}");
     assert_eq!(sqlstate(&session, "update t set v = 'late'").await, "FL002");
     assert!(in_flight.batch_execute("commit").await.is_err());
-    assert_eq!(crate::pg::text(&db.admin, "select string_agg(distinct v, ',') from t").await, "mine");
+    assert_eq!(text(&db.admin, "select string_agg(distinct v, ',') from t").await, "mine");
     assert_eq!(owner.code(), 123, "it is stopped as if the Lease were lost");
     let mut again = WorkerProcess::start(&lab, "worker-a", &[], "echo $FENCEDLOCK_EPOCH", &[]);
     assert_eq!((again.line().as_str(), again.code()), ("3", 0));

@@ -2,21 +2,22 @@
 
 use std::{fs, path::Path, process::Command};
 
-use crate::{
-    common::eventually,
-    pg::{Db, Server, connect, text},
-    postgres::{boundary, critical_lock},
-    redis_server,
-    support::{Lab, lease::acquired_at},
-};
 use fencedlock::{
     api::{BoundaryVerdict, WriteBoundary},
     boundary::{Backends, BuiltInBackends},
 };
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::{
+    postgres::{Db, Server, connect, text},
+    redis as redis_server,
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::postgres::{boundary, critical_lock};
 
 /// A password that a URL would have to encode.
 const PASSWORD: &str = "p@ss/w%rd +&?";
@@ -87,33 +88,31 @@ impl TlsServer {
     }
 }
 
-impl Lab {
-    /// Creates a Secret, or replaces all its keys.
-    async fn put_secret(&self, name: &str, data: Value) {
-        let secrets = Api::<Secret>::namespaced(self.admin.clone(), &self.namespace);
-        let secret = serde_json::from_value(json!({"metadata": {"name": name}, "stringData": data})).unwrap();
-        if secrets.get_opt(name).await.unwrap().is_some() {
-            secrets.replace(name, &PostParams::default(), &secret).await.unwrap();
-        } else {
-            secrets.create(&PostParams::default(), &secret).await.unwrap();
-        }
+/// Creates a Secret, or replaces all its keys.
+async fn put_secret(lab: &Lab, name: &str, data: Value) {
+    let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
+    let secret = serde_json::from_value(json!({"metadata": {"name": name}, "stringData": data})).unwrap();
+    if secrets.get_opt(name).await.unwrap().is_some() {
+        secrets.replace(name, &PostParams::default(), &secret).await.unwrap();
+    } else {
+        secrets.create(&PostParams::default(), &secret).await.unwrap();
     }
+}
 
-    /// Connects as the operator would for this spec, and returns `ok` or the error.
-    async fn try_connection(&self, spec: &Value) -> String {
-        let spec = serde_json::from_value(spec.clone()).unwrap();
-        let mut boundary = WriteBoundary::new("db", spec);
-        boundary.metadata.namespace = Some(self.namespace.clone());
-        let backend = BuiltInBackends::new(self.admin.clone()).backend(&boundary).unwrap();
-        let outcome = backend.observe().await.map_or_else(|error| error.to_string(), |_| "ok".to_owned());
-        assert!(!outcome.contains(PASSWORD), "{outcome}");
-        outcome
-    }
+/// Connects as the operator would for this spec, and returns `ok` or the error.
+async fn try_connection(lab: &Lab, spec: &Value) -> String {
+    let spec = serde_json::from_value(spec.clone()).unwrap();
+    let mut boundary = WriteBoundary::new("db", spec);
+    boundary.metadata.namespace = Some(lab.namespace.clone());
+    let backend = BuiltInBackends::new(lab.admin.clone()).backend(&boundary).unwrap();
+    let outcome = backend.observe().await.map_or_else(|error| error.to_string(), |_| "ok".to_owned());
+    assert!(!outcome.contains(PASSWORD), "{outcome}");
+    outcome
+}
 
-    async fn assert_connection_fails(&self, spec: &Value, expected: &str) {
-        let outcome = self.try_connection(spec).await;
-        assert!(outcome.contains(expected), "expected {expected:?}: {outcome}");
-    }
+async fn assert_connection_fails(lab: &Lab, spec: &Value, expected: &str) {
+    let outcome = try_connection(lab, spec).await;
+    assert!(outcome.contains(expected), "expected {expected:?}: {outcome}");
 }
 
 /// A boundary that logs in with key `password` of Secret `db`.
@@ -196,7 +195,7 @@ async fn each_example_is_proven_with_its_vendors_secrets() {
         admin.batch_execute(sql).await.unwrap();
         server.configure(&ca, &ca, method).await;
         for (name, data) in secrets {
-            lab.put_secret(name, data).await;
+            put_secret(&lab, name, data).await;
         }
         let example = fs::read_to_string(folder.join(format!("{name}.yaml"))).unwrap();
         let mut example: Value = serde_saphyr::from_str(&example).unwrap();
@@ -230,9 +229,9 @@ async fn password_ca_and_client_certificate_rotate_without_a_restart() {
     let db = Db::on(&server.0).await;
     let [old, new] = ["old", "new"].map(Authority::new);
     server.configure(&old, &old, METHOD).await;
-    lab.put_secret("db", json!({"password": db.operator})).await;
-    lab.put_secret("ca", json!({"ca.crt": old.read("ca.crt")})).await;
-    lab.put_secret("client", old.issue(&db.operator)).await;
+    put_secret(&lab, "db", json!({"password": db.operator})).await;
+    put_secret(&lab, "ca", json!({"ca.crt": old.read("ca.crt")})).await;
+    put_secret(&lab, "client", old.issue(&db.operator)).await;
     lab.bind_secrets().await;
     let spec = with_password(&db, other_secrets());
     lab.declare_boundary("db", spec.clone()).await;
@@ -252,8 +251,8 @@ async fn password_ca_and_client_certificate_rotate_without_a_restart() {
         (4, &new, &new, "spec.connection: ", "client", new.issue(&db.operator)),
     ] {
         server.configure(server_ca, client_ca, METHOD).await;
-        lab.assert_connection_fails(&spec, error).await;
-        lab.put_secret(secret, data).await;
+        assert_connection_fails(&lab, &spec, error).await;
+        put_secret(&lab, secret, data).await;
         take_over(epoch).await;
     }
 }
@@ -267,8 +266,8 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
     let [ca, replacement] = ["real", "replacement"].map(Authority::new);
     server.configure(&ca, &ca, "scram-sha-256").await;
     let spec = with_password(&db, other_secrets());
-    lab.put_secret("db", json!({"password": PASSWORD, "ca.crt": ca.read("ca.crt")})).await;
-    lab.assert_connection_fails(&spec, r#"tls.caSecretKeyRef: Secret "ca" does not exist"#).await;
+    put_secret(&lab, "db", json!({"password": PASSWORD, "ca.crt": ca.read("ca.crt")})).await;
+    assert_connection_fails(&lab, &spec, r#"tls.caSecretKeyRef: Secret "ca" does not exist"#).await;
 
     // Only the certificates count.
     let mut extra = ca.issue(&db.operator);
@@ -276,9 +275,9 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
         extra[key] = "/unusable".into();
     }
     extra["ca.crt"] = ca.read("ca.crt").into();
-    lab.put_secret("ca", extra.clone()).await;
-    lab.put_secret("client", extra).await;
-    assert_eq!(lab.try_connection(&spec).await, "ok");
+    put_secret(&lab, "ca", extra.clone()).await;
+    put_secret(&lab, "client", extra).await;
+    assert_eq!(try_connection(&lab, &spec).await, "ok");
 
     // Nothing falls back to no verification, or to the right CA in the other two Secrets.
     for (data, expected) in [
@@ -287,8 +286,8 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
         (json!({"ca.crt": "junk"}), r#"key "ca.crt" of Secret "ca""#),
         (json!({"ca.crt": replacement.read("ca.crt")}), "UnknownIssuer"),
     ] {
-        lab.put_secret("ca", data).await;
-        lab.assert_connection_fails(&spec, expected).await;
+        put_secret(&lab, "ca", data).await;
+        assert_connection_fails(&lab, &spec, expected).await;
     }
 
     // A server with a certificate of the replaced CA gets no password, and cannot skip the login either.
@@ -296,18 +295,18 @@ async fn other_secrets_cannot_redirect_the_password_or_weaken_tls() {
     trusting["connection"]["tls"]["trustCaEditors"] = true.into();
     for method in ["password", "trust"] {
         server.configure(&replacement, &ca, method).await;
-        lab.assert_connection_fails(&spec, "did not prove that it knows the password").await;
-        assert_eq!(lab.try_connection(&trusting).await, "ok", "{method}");
+        assert_connection_fails(&lab, &spec, "did not prove that it knows the password").await;
+        assert_eq!(try_connection(&lab, &trusting).await, "ok", "{method}");
     }
 
     for (data, expected) in [
         (json!({}), "needs the keys tls.crt and tls.key"),
         (json!({"tls.crt": ca.read("ca.crt"), "tls.key": PASSWORD}), r#"of Secret "client" must be"#),
     ] {
-        lab.put_secret("client", data).await;
-        lab.assert_connection_fails(&trusting, expected).await;
+        put_secret(&lab, "client", data).await;
+        assert_connection_fails(&lab, &trusting, expected).await;
     }
-    lab.assert_connection_fails(&with_password(&db, json!({"publicRoots": true})), "UnknownIssuer").await;
+    assert_connection_fails(&lab, &with_password(&db, json!({"publicRoots": true})), "UnknownIssuer").await;
 }
 
 #[tokio::test]
@@ -336,23 +335,23 @@ async fn urls_take_logins_and_certificates_from_secrets_and_files() {
     ] {
         data[key] = json!(value);
     }
-    lab.put_secret("db", data).await;
+    put_secret(&lab, "db", data).await;
 
     let mut spec = with_password(&db, json!({}));
     spec["connection"] = json!({"secretName": "db", "urlKey": "jdbc-uri"});
-    assert_eq!(lab.try_connection(&spec).await, "ok");
+    assert_eq!(try_connection(&lab, &spec).await, "ok");
     spec["connection"] = json!({"secretName": "db", "urlKey": "plain"});
-    lab.assert_connection_fails(&spec, "set user or userKey").await;
+    assert_connection_fails(&lab, &spec, "set user or userKey").await;
     spec["connection"]["userKey"] = "username".into();
     spec["connection"]["passwordKey"] = "password".into();
-    assert_eq!(lab.try_connection(&spec).await, "ok", "the spec's TLS mode replaces the URL's");
+    assert_eq!(try_connection(&lab, &spec).await, "ok", "the spec's TLS mode replaces the URL's");
 
     let mut spec = boundary(&db, "Enforce");
-    lab.assert_connection_fails(&spec, "requires a valid client certificate").await;
+    assert_connection_fails(&lab, &spec, "requires a valid client certificate").await;
     spec["postgres"]["connection"]["secretKeyRef"]["key"] = "url-with-certificate".into();
-    assert_eq!(lab.try_connection(&spec).await, "ok");
-    lab.put_secret("db", json!({"url-with-certificate": format!("{url}&sslcert=/tls/tls.crt")})).await;
-    lab.assert_connection_fails(&spec, "add them to the Secret as tls.crt and tls.key").await;
+    assert_eq!(try_connection(&lab, &spec).await, "ok");
+    put_secret(&lab, "db", json!({"url-with-certificate": format!("{url}&sslcert=/tls/tls.crt")})).await;
+    assert_connection_fails(&lab, &spec, "add them to the Secret as tls.crt and tls.key").await;
 
     let remove_guard = |roots: &Authority| {
         let files =
@@ -379,19 +378,19 @@ async fn redis_takes_separate_keys_and_trusts_another_secrets_ca_only_on_request
     let tls_port = server.enable_tls();
     let [certificate, key] =
         ["cert.pem", "key.pem"].map(|file| fs::read_to_string(server.dir.join(file)).unwrap());
-    lab.put_secret("db", json!({"redis-password": "op"})).await;
-    lab.put_secret("ca", json!({"ca.crt": certificate})).await;
-    lab.put_secret("client", json!({"tls.crt": certificate, "tls.key": key})).await;
+    put_secret(&lab, "db", json!({"redis-password": "op"})).await;
+    put_secret(&lab, "ca", json!({"ca.crt": certificate})).await;
+    put_secret(&lab, "client", json!({"tls.crt": certificate, "tls.key": key})).await;
     let mut spec = json!({"lockRef": {"name": "a"}, "type": "Redis", "redis": {"keys": ["ledger:*"]},
         "connection": {"secretName": "db", "host": "127.0.0.1", "port": server.port, "user": "fencedlock",
             "passwordKey": "redis-password", "tls": {"mode": "Disable"}}});
-    assert_eq!(lab.try_connection(&spec).await, "ok");
+    assert_eq!(try_connection(&lab, &spec).await, "ok");
 
     spec["connection"]["port"] = tls_port.into();
     spec["connection"]["tls"] = other_secrets();
-    lab.assert_connection_fails(&spec, "set tls.trustCaEditors: true").await;
+    assert_connection_fails(&lab, &spec, "set tls.trustCaEditors: true").await;
     spec["connection"]["tls"]["trustCaEditors"] = true.into();
-    assert_eq!(lab.try_connection(&spec).await, "ok");
-    lab.put_secret("ca", json!({"ca.crt": "junk"})).await;
-    lab.assert_connection_fails(&spec, "certificate").await;
+    assert_eq!(try_connection(&lab, &spec).await, "ok");
+    put_secret(&lab, "ca", json!({"ca.crt": "junk"})).await;
+    assert_connection_fails(&lab, &spec, "certificate").await;
 }

@@ -2,19 +2,18 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use crate::{
-    common::{eventually, reserve_port},
-    pg::{Db, text},
-    postgres::enforced,
-    support::{Lab, lab::RunningOperator, lease::acquired_at, proxy::Proxy},
-};
 use fencedlock::operator::{Scope, Settings};
+use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, text};
+use fencedlock_testkit::{eventually, proxy::Proxy, reserve_port};
 use kube::Client;
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
 };
+
+use crate::postgres::enforced;
 
 /// Requests an operator endpoint, and returns the status code and body.
 pub async fn get(operator: &RunningOperator, path: &str) -> (u16, String) {

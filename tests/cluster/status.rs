@@ -3,15 +3,13 @@
 
 use std::process::{Command, Stdio};
 
+use fencedlock_lab::{Lab, lease::acquired_at, plane::ControlPlane};
+use fencedlock_test_servers::postgres::{Db, sqlstate};
+use fencedlock_testkit::{TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
-use crate::{
-    common::{TIMEOUT, eventually},
-    pg::{Db, sqlstate},
-    postgres::{enforced, guarded},
-    support::{Lab, lease::acquired_at, plane::ControlPlane},
-};
+use crate::postgres::{enforced, guarded};
 
 /// The CLI, with `--kubeconfig` and `-n` before the words of `line`.
 fn command(lab: &Lab, line: &str) -> Command {

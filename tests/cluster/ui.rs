@@ -8,6 +8,8 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
+use fencedlock_lab::Lab;
+use fencedlock_testkit::{eventually, proxy::Proxy};
 use k8s_openapi::jiff::{Timestamp, ToSpan};
 use kube::{
     api::{DeleteParams, Patch, PatchParams},
@@ -20,11 +22,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::{
-    audit::auditor,
-    common::eventually,
-    support::{Lab, browser::Browser, proxy::Proxy},
-};
+use crate::{audit::auditor, browser::Browser};
 
 /// A running `fencedlock ui`.
 struct Ui {

@@ -7,15 +7,6 @@ use std::{
     sync::Arc,
 };
 
-use crate::{
-    common::{TIMEOUT, eventually},
-    support::{
-        Lab,
-        lab::{condition, has_condition, is_active},
-        lease::acquired_at,
-        plane::tool,
-    },
-};
 use fencedlock::{
     api::{
         FencedLock, FencedLockStatus, OwnerGrant, Verdict,
@@ -23,6 +14,8 @@ use fencedlock::{
     },
     boundary::memory::{Behaviour, MemoryBackends},
 };
+use fencedlock_lab::{Lab, condition, has_condition, is_active, lease::acquired_at};
+use fencedlock_testkit::{TIMEOUT, eventually, tools::tool};
 use k8s_openapi::{
     api::events::v1::Event,
     jiff::{SignedDuration, Timestamp},

@@ -15,15 +15,14 @@ use std::{
     process::{Child, ChildStdout, Command, Output, Stdio},
 };
 
-use crate::{
-    common::eventually,
-    pg::{Db, sqlstate, text, until},
-    postgres::guarded,
-    support::{Lab, lab::has_condition, lease::acquired_at, proxy::Proxy},
-};
 use fencedlock::api::{Verdict, conditions::lock as on};
+use fencedlock_lab::{Lab, has_condition, lease::acquired_at};
+use fencedlock_test_servers::postgres::{Db, connect, sqlstate, text, until};
+use fencedlock_testkit::{eventually, proxy::Proxy};
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
+
+use crate::postgres::guarded;
 
 /// Kubeconfig of a worker with exactly the documented permissions.
 pub fn worker(lab: &Lab) -> PathBuf {
@@ -331,7 +330,7 @@ async fn a_write_that_is_delivered_late_is_refused() {
     let _operator = crate::postgres::enforced(&lab, &db).await;
     let network = Proxy::to(format!("127.0.0.1:{}", db.port).parse().unwrap()).await;
     let url = db.url(&db.writer).replace(&db.port.to_string(), &network.address.port().to_string());
-    let old = crate::pg::connect(&url).await;
+    let old = connect(&url).await;
     old.batch_execute(&format!("set fencedlock.claim = '{}'", lab.claim(1, "x"))).await.unwrap();
     assert_eq!(sqlstate(&old, "update t set v = 'in time'").await, "ok");
     network.hold(true);

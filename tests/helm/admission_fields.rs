@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use fencedlock_testkit::tools::render;
 use regex::Regex;
 use serde_json::{Value, json};
-
-use crate::common::tools::render;
 
 /// A policy variable and a field that its expression must read.
 type Requirement = (&'static str, String);

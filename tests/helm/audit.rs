@@ -2,9 +2,9 @@
 
 use std::{io::ErrorKind, net::TcpListener};
 
-use crate::{
-    common::tools::tool,
+use fencedlock_testkit::{
     project::{Project, deployment, lock, operator},
+    tools::tool,
 };
 
 fn with_tools(files: &[(&str, &str)]) -> Project {

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
+use fencedlock_testkit::tools::{CHART, helm, render};
 use serde_json::{Value, json};
-
-use crate::common::tools::{CHART, helm, render};
 
 #[test]
 fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {

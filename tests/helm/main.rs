@@ -13,8 +13,3 @@
 mod admission_fields;
 mod audit;
 mod chart;
-#[path = "../support/mod.rs"]
-mod common;
-#[allow(dead_code, reason = "shared with tests/cli.rs, which uses the rest")]
-#[path = "../support/project.rs"]
-mod project;

@@ -5,8 +5,8 @@
 //! swept, and a take can terminate the transaction that it waits for. Each [`Scenario`] adds further events,
 //! which also occur at any step.
 //!
-//! Roles and trigger order are not modelled: their defects need no interleaving, and `tests/postgres` covers
-//! them.
+//! Roles and trigger order are not modelled: their defects need no interleaving, and `crates/postgres/tests`
+//! covers them.
 
 use stateright::{Checker, HasDiscoveries, Model, Property};
 

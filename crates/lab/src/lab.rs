@@ -4,7 +4,10 @@ use std::{
     net::{SocketAddr, TcpListener},
     path::PathBuf,
     process::Command,
-    sync::{Arc, LazyLock, atomic::AtomicU64, atomic::Ordering},
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -13,8 +16,13 @@ use fencedlock::{
     boundary::{Backends, BuiltInBackends},
     operator::{self, Metrics, Scope, Settings},
 };
+use fencedlock_testkit::{
+    TIMEOUT, eventually, program,
+    proxy::Proxy,
+    tools::{CHART, helm},
+};
 use k8s_openapi::{
-    api::authentication::v1::TokenRequest, api::core::v1::ServiceAccount,
+    api::{authentication::v1::TokenRequest, core::v1::ServiceAccount, events::v1::Event},
     apimachinery::pkg::apis::meta::v1::Condition,
 };
 use kube::{
@@ -28,14 +36,7 @@ use sha2::{Digest, Sha256};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::{lease::LeaseClient, plane::ControlPlane, proxy::Proxy};
-
-use crate::common::eventually;
-
-pub use crate::common::{
-    TIMEOUT,
-    tools::{CHART, helm},
-};
+use crate::{lease::LeaseClient, plane::ControlPlane};
 
 /// A test's namespace, with an admin client.
 pub struct Lab {
@@ -225,6 +226,13 @@ impl Lab {
         self.operator_with(&[&self.namespace], backends).await
     }
 
+    /// Starts an operator with a timeout long enough for real databases.
+    pub async fn operator_with_defaults(&self) -> RunningOperator {
+        let scope = Scope::Namespaces(vec![self.namespace.clone()]);
+        let settings = Settings { scope, ..Settings::default() };
+        self.operator_with_settings(self.operator_client().await, settings, self.built_in_backends().await)
+    }
+
     /// The built-in backends, with the operator's permissions.
     pub async fn built_in_backends(&self) -> Arc<dyn Backends> {
         Arc::new(BuiltInBackends::new(self.operator_client().await))
@@ -271,7 +279,7 @@ impl Lab {
 
     /// Runs the CLI as an administrator in this namespace, and returns its standard output.
     pub fn fencedlock(&self, args: &[&str]) -> String {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+        let mut command = Command::new(program());
         let (flags, worker) = args.split_at(args.iter().position(|arg| *arg == "--").unwrap_or(args.len()));
         let output = command
             .args(flags)
@@ -385,6 +393,34 @@ impl Lab {
     /// Waits until the lock has an active grant of this epoch for this holder.
     pub async fn until_active(&self, name: &str, epoch: u64, holder: &str) -> FencedLock {
         self.until(name, &format!("epoch {epoch} active for {holder}"), |s| is_active(s, epoch, holder)).await
+    }
+
+    /// Waits for an Event about an object, and returns its note.
+    pub async fn until_event(&self, reason: &str, object: &str) -> String {
+        let api = Api::<Event>::namespaced(self.admin.clone(), &self.namespace);
+        let matches = |event: &&Event| {
+            event.reason.as_deref() == Some(reason)
+                && event.regarding.as_ref().and_then(|o| o.name.as_deref()) == Some(object)
+        };
+        eventually(&format!("Event {reason} about {object}"), async || {
+            let events = api.list(&kube::api::ListParams::default()).await.unwrap();
+            let note = events.iter().find(matches).map(|event| event.note.clone().unwrap_or_default());
+            note.ok_or_else(|| events.into_iter().map(|e| (e.reason, e.note)).collect::<Vec<_>>())
+        })
+        .await
+    }
+
+    /// Waits until `kubectl get` shows a reason for lock `a`. Returns the output of `fencedlock status`, which must
+    /// begin its list with the same one.
+    pub async fn until_problem(&self, reason: &str) -> String {
+        eventually(reason, async || {
+            let table = self.plane.kubectl(&["get", "fl", "a", "-n", &self.namespace], "");
+            let status = self.fencedlock(&["status", "a"]);
+            let is_shown =
+                table.contains(&format!(" {reason} ")) && status.contains(&format!("  1. {reason}"));
+            if is_shown { Ok(status) } else { Err(table + &status) }
+        })
+        .await
     }
 
     /// Waits until the condition has this status and reason.

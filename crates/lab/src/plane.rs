@@ -8,11 +8,8 @@ use std::{
     sync::{Mutex, OnceLock, PoisonError},
 };
 
+use fencedlock_testkit::{repository, reserve_port, scratch_dir, tools::tool};
 use serde_json::Value;
-
-use crate::common::reserve_port;
-#[allow(unused_imports, reason = "the benchmarks use only some of these")]
-pub use crate::common::tools::{minor, tool};
 
 /// A running control plane.
 pub struct ControlPlane {
@@ -42,7 +39,7 @@ impl ControlPlane {
 
     /// Starts a dedicated control plane, without the fencedlock CRDs.
     pub fn start(name: &str) -> Self {
-        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("plane-{name}-{}", std::process::id()));
+        let dir = scratch_dir().join(format!("plane-{name}-{}", std::process::id()));
         let tools = tool("kube-apiserver");
         let mut child = Command::new(tool("controlplane"))
             .arg("--dir")
@@ -214,7 +211,7 @@ impl ControlPlane {
 
     /// Applies the committed CRDs and waits until they are served.
     pub fn install_crds(&self) {
-        let crds = Path::new(env!("CARGO_MANIFEST_DIR")).join("crds");
+        let crds = repository().join("crds");
         self.kubectl(&["apply", "-f", crds.to_str().unwrap()], "");
         self.kubectl(
             &[

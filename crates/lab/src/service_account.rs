@@ -11,6 +11,10 @@ use fencedlock::{
     epoch::{Epoch, Holder},
     operator::{Scope, Settings},
 };
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm},
+};
 use k8s_openapi::{
     api::{core::v1::Pod, rbac::v1::Role},
     apimachinery::pkg::apis::meta::v1::MicroTime,
@@ -24,13 +28,9 @@ use kube::{
 use serde_json::{Value, json};
 
 use crate::{
-    common::eventually,
-    support::{
-        Lab,
-        lab::{CHART, RunningOperator, helm},
-        plane::ControlPlane,
-        requests::{JSON, Reply, Requester},
-    },
+    lab::{Lab, RunningOperator},
+    plane::ControlPlane,
+    requests::{JSON, Reply, Requester},
 };
 
 /// The enrolled ServiceAccount. It may write ConfigMaps and Leases in its namespace.

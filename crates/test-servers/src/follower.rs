@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{Backend, BackendError};
+use fencedlock_store::{Backend, StoreError};
+use fencedlock_testkit::TIMEOUT;
 use tokio::{
     sync::mpsc::{UnboundedReceiver, unbounded_channel},
     task::JoinSet,
     time::timeout,
 };
 
-use super::TIMEOUT;
-
 /// The events of one boundary's polls.
 pub struct Follower {
-    pub polls: UnboundedReceiver<Result<(), BackendError>>,
+    pub polls: UnboundedReceiver<Result<(), StoreError>>,
     changes: UnboundedReceiver<()>,
     _task: JoinSet<()>,
 }
@@ -21,7 +20,7 @@ pub struct Follower {
 impl Follower {
     pub fn new(backend: &dyn Backend) -> Self {
         let ((on_poll, polls), (on_change, changes)) = (unbounded_channel(), unbounded_channel());
-        let follow = backend.follow_with_polls(
+        let follow = backend.follow(
             Arc::new(move |_| _ = on_change.send(())),
             Arc::new(move |result| _ = on_poll.send(result)),
         );
@@ -30,7 +29,7 @@ impl Follower {
         Self { polls, changes, _task: task }
     }
 
-    pub async fn next_poll(&mut self) -> Result<(), BackendError> {
+    pub async fn next_poll(&mut self) -> Result<(), StoreError> {
         timeout(TIMEOUT, self.polls.recv()).await.expect("a poll").unwrap()
     }
 

@@ -8,20 +8,19 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::{BoundarySpecAdditions, WriteBoundary},
-    boundary::{
-        Activation, Backend, ExamineRequest, Owner, Report, mysql::MySql, postgres::ConnectionSource,
-        proof::conclude,
-    },
     epoch::{Epoch, Holder},
 };
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, ConnectionSource, ExamineRequest, Owner, Report, proof::conclude};
+use fencedlock_testkit::{eventually, eventually_blocking, program, repository, reserve_port};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection, Executor, MySqlConnection, Row, mysql::MySqlDatabaseError};
 use tempfile::TempDir;
 
-use crate::common::{eventually, eventually_blocking, reserve_port};
+use crate::backend::BackendExt;
 
 pub const OK: u16 = 0;
 pub const NO_CLAIM: u16 = 30001;
@@ -87,9 +86,9 @@ impl Server {
     }
 
     fn spawn(dir: &Path, port: u16, options: &[String]) -> Child {
-        let launcher = concat!(env!("CARGO_MANIFEST_DIR"), "/hack/mysql/start.sh");
+        let launcher = repository().join("hack/mysql/start.sh");
         let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", launcher]).arg(dir).arg(port.to_string());
+        command.args(["--pdeathsig", "KILL"]).arg(launcher).arg(dir).arg(port.to_string());
         // MariaDB's default format locks what a trigger reads, which would hide a missing lock.
         command.args(["--log-bin=binlog", "--binlog-format=ROW", "--sync-binlog=1"]);
         command.args(["--log-bin-trust-function-creators=1", "--secure-file-priv="]).args(options);
@@ -332,7 +331,7 @@ pub fn accepting_replicas() -> BoundarySpecAdditions {
 }
 
 pub fn fencedlock() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+    Command::new(program())
 }
 
 /// The output of `fencedlock guard print`.
@@ -357,7 +356,7 @@ pub fn claim(epoch: u64) -> String {
 
 /// Repeats an activation while it is blocked, as the operator does.
 pub async fn activate(backend: &MySql, epoch: u64) -> Activation {
-    eventually("the activation", async || match backend.activate(&owner(epoch)).await.unwrap() {
+    eventually("the activation", async || match backend.activate_now(&owner(epoch)).await.unwrap() {
         Activation::Blocked(by) => Err(by),
         outcome => Ok(outcome),
     })

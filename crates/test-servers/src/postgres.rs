@@ -2,7 +2,7 @@
 
 use std::{
     io::{BufRead, BufReader, Write},
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
     sync::{
         Arc, Mutex, OnceLock,
@@ -10,20 +10,21 @@ use std::{
     },
 };
 
-use fencedlock::{
+use fencedlock_core::{
     api::{GuardMode, PostgresBoundary},
-    boundary::{
-        Activation, Backend, ExamineRequest, Owner,
-        postgres::{BoundaryRef, ConnectionSource, Postgres},
-        proof::{Examination, conclude},
-    },
     epoch::{Epoch, Holder},
 };
+use fencedlock_postgres::{BoundaryRef, Postgres};
+use fencedlock_store::{
+    Activation, ConnectionSource, ExamineRequest, Owner,
+    proof::{Examination, conclude},
+};
+use fencedlock_testkit::{eventually, repository};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-use crate::common::eventually;
+use crate::backend::BackendExt;
 
 /// A running server. The launcher exits when its standard input is closed.
 pub struct Server {
@@ -41,10 +42,9 @@ impl Server {
 
     /// Starts a dedicated server.
     pub fn start(name: &str, settings: &[&str]) -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR"));
         // Beneath /tmp, because the server's user may not be allowed into the build directory.
         let dir = std::env::temp_dir().join(format!("fencedlock-postgres-{name}-{}", std::process::id()));
-        let mut child = Command::new(root.join("hack/postgres/server.sh"))
+        let mut child = Command::new(repository().join("hack/postgres/server.sh"))
             .arg(&dir)
             .args(settings)
             .stdin(Stdio::piped())
@@ -275,11 +275,11 @@ pub async fn activate(boundary: &Postgres, epoch: u64, holder: &str) -> Activati
         holder: Some(Holder::new(holder).unwrap()),
         pod_uid: None,
     };
-    boundary.activate(&owner).await.unwrap()
+    boundary.activate_now(&owner).await.unwrap()
 }
 
 pub async fn examine(boundary: &Postgres) -> Examination {
-    boundary.examine(&ExamineRequest::default()).await.unwrap()
+    boundary.examine_now(&ExamineRequest::default()).await.unwrap()
 }
 
 /// Whether an examination is a complete proof by itself.

@@ -9,23 +9,22 @@ use std::{
     },
 };
 
-use fencedlock::{
+use fencedlock_client::lease::redis::Password;
+use fencedlock_core::{
     api::{GuardMode, RedisBoundary},
-    boundary::{
-        Activation, Backend, Change, ExamineError, ExamineRequest, Owner, Report,
-        postgres::ConnectionSource,
-        proof::{Examination, conclude},
-        redis::{OPERATOR, Redis, RedisBoundaryRef, SharedState},
-    },
-    client::redis::Password,
     epoch::{Epoch, Holder},
 };
+use fencedlock_redis::{OPERATOR, Redis, RedisBoundaryRef, SharedState};
+use fencedlock_store::{
+    Activation, Change, ConnectionSource, ExamineError, ExamineRequest, Owner, Report,
+    proof::{Examination, conclude},
+};
+use fencedlock_testkit::{TIMEOUT, eventually, eventually_blocking, reserve_port};
 use k8s_openapi::jiff::Timestamp;
 use redis::{RedisResult, Value, aio::MultiplexedConnection};
 use serde_json::json;
 
-pub use crate::common::TIMEOUT;
-use crate::common::{eventually, eventually_blocking, reserve_port};
+use crate::backend::BackendExt;
 
 static COUNT: AtomicU32 = AtomicU32::new(0);
 
@@ -132,7 +131,7 @@ impl Server {
 
     /// Compiles a module into `module.so` in the server's folder.
     pub fn build_module(&self) {
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/redis/module.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/redis_module.c");
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", source, "-o"]).arg(self.dir.join("module.so"));
         assert!(compiler.status().unwrap().success());
@@ -343,7 +342,7 @@ pub fn as_owner(epoch: u64, name: &str) -> Owner {
 
 /// Activates an epoch. An empty name means no holder.
 pub async fn activate(boundary: &Redis, epoch: u64, name: &str) -> Activation {
-    boundary.activate(&as_owner(epoch, name)).await.unwrap()
+    boundary.activate_now(&as_owner(epoch, name)).await.unwrap()
 }
 
 /// Examines a boundary whose lock has the given owner.
@@ -377,7 +376,7 @@ impl Follower {
     pub async fn start(boundary: &Redis) -> Self {
         let (sender, changes) = tokio::sync::mpsc::unbounded_channel();
         let task = tokio::spawn(
-            boundary.follow(Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
+            boundary.follow_changes(Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
         );
         let mut follower = Self { changes, task };
         follower.wait_for(Change::Guard).await;

@@ -5,15 +5,11 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
-use fencedlock::{
-    api::{GuardMode, WriteBoundary},
-    boundary::postgres::{BoundaryRef, script},
-};
+use fencedlock_core::api::{GuardMode, WriteBoundary};
+use fencedlock_postgres::{BoundaryRef, script};
+use fencedlock_testkit::stored::StoredVersion;
 
-use super::{
-    pg::{Db, Server, connect},
-    stored::StoredVersion,
-};
+use crate::postgres::{Db, Server, connect};
 
 /// Roles are server-wide, so each version's roles are created only once.
 static ROLES: tokio::sync::Mutex<BTreeSet<String>> = tokio::sync::Mutex::const_new(BTreeSet::new());
@@ -29,66 +25,65 @@ do $$ declare guard record; begin
   end loop;
 end $$";
 
-impl StoredVersion {
-    /// Creates a database from this version's dump, with the UID replacements in `uids`.
-    pub async fn database(&self, uids: &[(String, String)]) -> Db {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let server = Server::shared();
-        let version = &self.version;
-        let name = format!("compat_{version}_{}", COUNT.fetch_add(1, Ordering::Relaxed));
-        let root = connect(&server.url("postgres", "postgres")).await;
-        {
-            let mut created = ROLES.lock().await;
-            if created.insert(version.clone()) {
-                root.batch_execute(&self.text("roles.sql")).await.unwrap();
-            }
-        }
-        root.batch_execute(&format!("create database {name}")).await.unwrap();
-        let loading = connect(&server.url("postgres", &name)).await;
-        let dump = uids.iter().fold(self.text("database.sql"), |text, (old, new)| text.replace(old, new));
-        loading.batch_execute(&dump).await.unwrap();
-        loading
-            .batch_execute(&format!(
-                "{SAME_TABLES}; grant create on database {name} to operator_{version}, owner_{version}"
-            ))
-            .await
-            .unwrap();
-        let role = |role: &str| format!("{role}_{version}");
-        // The dump left its settings on the other connection.
-        let admin = connect(&server.url("postgres", &name)).await;
-        Db {
-            port: server.port,
-            name,
-            admin,
-            operator: role("operator"),
-            owner: role("owner"),
-            writer: role("app"),
+/// Creates a database from a version's dump, with the UID replacements in `uids`.
+pub async fn load(stored: &StoredVersion, uids: &[(String, String)]) -> Db {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let server = Server::shared();
+    let version = &stored.version;
+    let name = format!("compat_{version}_{}", COUNT.fetch_add(1, Ordering::Relaxed));
+    let root = connect(&server.url("postgres", "postgres")).await;
+    {
+        let mut created = ROLES.lock().await;
+        if created.insert(version.clone()) {
+            root.batch_execute(&stored.text("roles.sql")).await.unwrap();
         }
     }
-    /// Prints the guard of `stock-db` again and applies it as the table owner, as docs/postgres.md requires
-    /// after an upgrade.
-    pub async fn reapply_manual_guard(&self, db: &Db) {
-        let declared: WriteBoundary = self.declared("WriteBoundary", "stock-db");
-        let boundary_ref = BoundaryRef {
-            namespace: &self.namespace(),
-            boundary: "stock-db",
-            lock: "stock",
-            uid: "",
-            generation: 0,
-        };
-        let printed = script(
-            boundary_ref,
-            &declared.spec.postgres.unwrap(),
-            GuardMode::Enforce,
-            &format!("looker_{}", self.version),
-        );
-        self.as_owner(db, &printed).await;
+    root.batch_execute(&format!("create database {name}")).await.unwrap();
+    let loading = connect(&server.url("postgres", &name)).await;
+    let dump = uids.iter().fold(stored.text("database.sql"), |text, (old, new)| text.replace(old, new));
+    loading.batch_execute(&dump).await.unwrap();
+    loading
+        .batch_execute(&format!(
+            "{SAME_TABLES}; grant create on database {name} to operator_{version}, owner_{version}"
+        ))
+        .await
+        .unwrap();
+    let role = |role: &str| format!("{role}_{version}");
+    // The dump left its settings on the other connection.
+    let admin = connect(&server.url("postgres", &name)).await;
+    Db {
+        port: server.port,
+        name,
+        admin,
+        operator: role("operator"),
+        owner: role("owner"),
+        writer: role("app"),
     }
+}
 
-    /// Runs a script as the owner of the tables.
-    pub async fn as_owner(&self, db: &Db, script: &str) {
-        db.admin.batch_execute(&format!("set role {}", db.owner)).await.unwrap();
-        db.admin.batch_execute(script).await.unwrap();
-        db.admin.batch_execute("reset role").await.unwrap();
-    }
+/// Prints the guard of `stock-db` again and applies it as the table owner, as docs/postgres.md requires
+/// after an upgrade.
+pub async fn reapply_manual_guard(stored: &StoredVersion, db: &Db) {
+    let declared: WriteBoundary = stored.declared("WriteBoundary", "stock-db");
+    let boundary_ref = BoundaryRef {
+        namespace: &stored.namespace(),
+        boundary: "stock-db",
+        lock: "stock",
+        uid: "",
+        generation: 0,
+    };
+    let printed = script(
+        boundary_ref,
+        &declared.spec.postgres.unwrap(),
+        GuardMode::Enforce,
+        &format!("looker_{}", stored.version),
+    );
+    run_as_owner(db, &printed).await;
+}
+
+/// Runs a script as the owner of the tables.
+pub async fn run_as_owner(db: &Db, script: &str) {
+    db.admin.batch_execute(&format!("set role {}", db.owner)).await.unwrap();
+    db.admin.batch_execute(script).await.unwrap();
+    db.admin.batch_execute("reset role").await.unwrap();
 }

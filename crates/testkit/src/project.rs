@@ -1,12 +1,15 @@
 //! A temporary repository, and the results of `fencedlock audit` in it.
 
 use std::{
+    ffi::OsStr,
     fs,
     path::{Path, PathBuf},
     process::{Command, Output},
 };
 
 use serde_json::Value;
+
+use crate::build_output::program;
 
 pub struct Project {
     /// Holds `repository`, and `bin`, which is the audit's whole `PATH`.
@@ -36,14 +39,14 @@ impl Project {
         std::os::unix::fs::symlink(target, self.path(name)).unwrap();
     }
 
-    pub fn command(&self, program: &str) -> Command {
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.current_dir(self.path("")).env("PATH", self.outer.path().join("bin"));
         command
     }
 
     pub fn run(&self, arguments: &[&str]) -> Output {
-        self.command(env!("CARGO_BIN_EXE_fencedlock")).args(["audit", "."]).args(arguments).output().unwrap()
+        self.command(program()).args(["audit", "."]).args(arguments).output().unwrap()
     }
 
     pub fn audit(&self, arguments: &[&str]) -> Report {

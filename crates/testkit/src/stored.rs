@@ -1,11 +1,11 @@
-//! Fixtures from earlier versions (see README.md): one folder per version, named after its commit.
-
-#![allow(dead_code, reason = "each test binary uses its part")]
+//! Fixtures from earlier versions (see tests/compat/README.md): one folder per version, named after its commit.
 
 use std::{fs, path::PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+use crate::repository::repository;
 
 /// The fixtures of one earlier version.
 #[derive(Clone, Debug)]
@@ -19,9 +19,10 @@ pub struct StoredVersion {
 pub fn versions() -> Vec<StoredVersion> {
     let stored = |commit: &str| StoredVersion {
         version: commit.to_owned(),
-        dir: PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(commit),
+        dir: repository().join("tests/compat").join(commit),
     };
-    let versions: Vec<_> = include_str!("releases.txt").lines().map(stored).collect();
+    let releases = fs::read_to_string(repository().join("tests/compat/releases.txt")).unwrap();
+    let versions: Vec<_> = releases.lines().map(stored).collect();
     assert!(!versions.is_empty(), "tests/compat/releases.txt has no version");
     versions
 }

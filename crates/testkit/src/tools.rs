@@ -1,18 +1,19 @@
 //! Finds the binaries of `make tools`, and renders the chart with Helm.
 
 use std::{
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Command, Output},
     sync::OnceLock,
 };
 
 use serde_json::Value;
 
+use crate::{build_output::scratch_dir, repository::repository};
+
 /// The path of a binary from `make tools`, or from the directory in `FENCEDLOCK_TEST_TOOLS`.
 pub fn tool(name: &str) -> PathBuf {
     let dir = std::env::var_os("FENCEDLOCK_TEST_TOOLS").map(PathBuf::from);
-    let path =
-        dir.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/tools/bin")).join(name);
+    let path = dir.unwrap_or_else(|| repository().join(".cache/tools/bin")).join(name);
     assert!(path.exists(), "{} is missing: run `make tools` or `make test`", path.display());
     path
 }
@@ -27,7 +28,7 @@ pub fn minor() -> u32 {
 }
 
 /// The path of the Helm chart.
-pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
+pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/fencedlock");
 
 /// Runs Helm. Templates are rendered for the Kubernetes version under test, unless `args` names another.
 pub fn helm(args: &[&str]) -> Output {
@@ -43,7 +44,7 @@ pub fn helm(args: &[&str]) -> Output {
 
 /// Renders the chart with these values.
 pub fn render(release: &str, namespace: &str, values: &Value) -> Result<String, String> {
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("values-{release}-{namespace}.json"));
+    let file = scratch_dir().join(format!("values-{release}-{namespace}.json"));
     std::fs::write(&file, values.to_string()).unwrap();
     let output =
         helm(&["template", release, CHART, "--namespace", namespace, "--values", file.to_str().unwrap()]);

@@ -7,14 +7,10 @@ use fencedlock::{
     api::GuardMode,
     boundary::{Backend, ExamineRequest, kubernetes::Kubernetes},
 };
+use fencedlock_lab::{admin, plane::ControlPlane};
+use fencedlock_testkit::tools::{CHART, helm, minor};
 
-use crate::{
-    objects::spec,
-    support::{
-        lab::{CHART, admin, helm},
-        plane::{ControlPlane, minor},
-    },
-};
+use crate::objects::spec;
 
 fn installed_policies(plane: &ControlPlane) -> BTreeSet<String> {
     let mutating =

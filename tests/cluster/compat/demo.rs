@@ -4,26 +4,20 @@
 use std::{collections::BTreeMap, fs};
 
 use fencedlock::api::Verdict;
+use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane, requests::Requester};
+use fencedlock_test_servers::{
+    postgres::{self as pg, sqlstate, text},
+    redis,
+    stored_database::SAME_TABLES,
+};
+use fencedlock_testkit::{
+    eventually,
+    stored::{StoredVersion, version},
+    tools::CHART,
+};
 use serde_json::{Value, json};
 
-use super::{
-    RestoredCluster,
-    database::SAME_TABLES,
-    first_unrefused, psql,
-    stored::{StoredVersion, version},
-};
-use crate::{
-    common::eventually,
-    pg::{self, sqlstate, text},
-    redis_server as redis,
-    support::{
-        Lab,
-        lab::{CHART, admin},
-        lease::acquired_at,
-        plane::ControlPlane,
-        requests::Requester,
-    },
-};
+use super::{RestoredCluster, first_unrefused, psql};
 
 const WEB: &str = "/api/v1/namespaces/demo/configmaps/web";
 

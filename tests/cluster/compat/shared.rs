@@ -4,27 +4,21 @@
 use std::{collections::BTreeMap, fs};
 
 use fencedlock::api::Verdict;
+use fencedlock_lab::{Lab, admin, lease::acquired_at, plane::ControlPlane, requests::Requester};
+use fencedlock_test_servers::{
+    mysql::{self, NOT_OWNER, OK},
+    postgres::{self as pg, sqlstate, text},
+    stored_database::SAME_TABLES,
+};
+use fencedlock_testkit::{
+    eventually,
+    stored::{StoredVersion, last_release, version},
+    tools::CHART,
+};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::{
-    RepeatedWrite, RestoredCluster,
-    database::SAME_TABLES,
-    psql,
-    stored::{StoredVersion, last_release, version},
-};
-use crate::{
-    common::eventually,
-    mysql_server::{self as mysql, NOT_OWNER, OK},
-    pg::{self, sqlstate, text},
-    support::{
-        Lab,
-        lab::{CHART, admin},
-        lease::acquired_at,
-        plane::ControlPlane,
-        requests::Requester,
-    },
-};
+use super::{RepeatedWrite, RestoredCluster, psql};
 
 const KEY: &str = "ü 1";
 const FENCE_ROLE: &str = "fencedlock-writer.default.manager";

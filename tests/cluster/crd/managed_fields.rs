@@ -1,8 +1,7 @@
 //! The API server tracks one owner for a whole status.
 
+use fencedlock_lab::{Lab, lease::acquired_at};
 use serde_json::json;
-
-use crate::support::{Lab, lease::acquired_at};
 
 #[tokio::test]
 async fn status_has_one_managed_field_and_survives_a_server_side_apply() {

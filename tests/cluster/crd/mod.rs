@@ -20,6 +20,8 @@ use fencedlock::{
     },
     audit::schema,
 };
+use fencedlock_lab::Lab;
+use fencedlock_testkit::tools::minor;
 use kube::Client;
 use serde_json::{Value, json};
 
@@ -28,8 +30,6 @@ use self::{
     rules::{assert_refused_by, declarations, field, rule},
     transitions::{Write, granted, scenarios, write},
 };
-
-use crate::support::{Lab, plane::minor};
 
 const LOCKS: &str = "fencedlocks";
 const BOUNDARIES: &str = "writeboundaries";

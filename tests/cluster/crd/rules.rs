@@ -1,5 +1,7 @@
 //! CEL rules that validate a single version of an object.
 
+use fencedlock_test_servers::mysql::boundary;
+
 use super::*;
 
 /// A spec and the rule's expected result.
@@ -513,8 +515,8 @@ fn redis_rules(table: &mut Table) {
 }
 
 fn mysql_rules(table: &mut Table) {
-    let exclusive: fn() -> Value = || crate::mysql_server::boundary("Enforce", json!({}))["spec"].take();
-    let shared: fn() -> Value = || crate::mysql_server::shared("Enforce", "t")["spec"].take();
+    let exclusive: fn() -> Value = || boundary("Enforce", json!({}))["spec"].take();
+    let shared: fn() -> Value = || fencedlock_test_servers::mysql::shared("Enforce", "t")["spec"].take();
     let tables = |entry: Value| json!([entry]);
     for (at, message, base, pointer, value) in [
         ("spec", "matches type", exclusive, "/mysql", ABSENT),

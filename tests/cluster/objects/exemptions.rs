@@ -1,7 +1,8 @@
 //! The chart value `guard.exemptSubjects`.
 
+use fencedlock_testkit::tools::{CHART, helm};
+
 use super::*;
-use crate::support::lab::{CHART, helm};
 
 const CERT_MANAGER: &str = "system:serviceaccount:cert-manager:cert-manager";
 /// Contains the chart's placeholders, and characters that YAML, JSON and Helm interpret.

@@ -17,22 +17,11 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    common::{TIMEOUT, eventually},
-    guard::{disable_guard, has_mutating_policy, policies, start_guarded_plane},
-    support::{
-        Lab,
-        lab::{CHART, RunningOperator, condition_of, helm},
-        lease::acquired_at,
-        plane::ControlPlane,
-        proxy::Proxy,
-        requests::{JSON, Requester},
-    },
-};
 use fencedlock::{
     api::{
         BoundaryVerdict, FencedLockStatus, GuardMode, KubernetesBoundary, LimitName, Verdict, WriteBoundary,
-        WriteBoundaryStatus, conditions::boundary as on_boundary, conditions::lock as on,
+        WriteBoundaryStatus,
+        conditions::{boundary as on_boundary, lock as on},
     },
     boundary::{
         Activation, Backend, BuiltInBackends, ExamineRequest, Fence, Owner,
@@ -41,6 +30,17 @@ use fencedlock::{
     },
     epoch::{Epoch, Holder},
     operator::{Scope, Settings},
+};
+use fencedlock_lab::{
+    Lab, RunningOperator, condition_of,
+    lease::acquired_at,
+    plane::ControlPlane,
+    requests::{JSON, Requester},
+};
+use fencedlock_testkit::{
+    TIMEOUT, eventually,
+    proxy::Proxy,
+    tools::{CHART, helm},
 };
 use futures::StreamExt;
 use k8s_openapi::{
@@ -53,6 +53,8 @@ use kube::{
     api::{Patch, PatchParams, PostParams, WatchEvent, WatchParams},
 };
 use serde_json::{Value, json};
+
+use crate::guard::{disable_guard, has_mutating_policy, policies, start_guarded_plane};
 
 /// A control plane on which only cluster administrators can bypass the guard.
 static PLANE: LazyLock<ControlPlane> = LazyLock::new(|| start_guarded_plane("objects"));

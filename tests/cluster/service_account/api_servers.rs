@@ -3,15 +3,14 @@
 use std::{io, net::SocketAddr, time::Duration};
 
 use fencedlock::boundary::{Activation, Backends, ExamineRequest, Handover, kubernetes::ApiServers};
+use fencedlock_lab::service_account::{BOUNDARY, Fixture, activate, is_refused};
+use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::watch,
 };
-
-use super::fixture::{BOUNDARY, Fixture, activate, is_refused};
-use crate::common::eventually;
 
 /// Starts a relay to etcd that holds back responses with a fence while `paused` is true.
 async fn start_relay(etcd: SocketAddr, paused: watch::Receiver<bool>) -> SocketAddr {

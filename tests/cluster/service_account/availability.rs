@@ -3,18 +3,18 @@
 use std::{process::Output, time::Duration};
 
 use fencedlock::api::WriteBoundary;
+use fencedlock_lab::{
+    RunningOperator,
+    lease::{LeaseClient, acquired_at},
+    plane::ControlPlane,
+    service_account::{BOUNDARY, ENDLESS, Fixture, LOCK, Replica},
+};
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm},
+};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::MicroTime, jiff::Timestamp};
 use serde_json::{Value, json};
-
-use super::fixture::{BOUNDARY, ENDLESS, Fixture, LOCK, Replica};
-use crate::{
-    common::eventually,
-    support::{
-        lab::{CHART, RunningOperator, helm},
-        lease::{LeaseClient, acquired_at},
-        plane::ControlPlane,
-    },
-};
 
 const EMERGENCY_COMMAND: &str =
     "kubectl delete validatingadmissionpolicybinding -l fencedlock.dev/guard=writers";

@@ -9,11 +9,13 @@ use fencedlock::{
         proof::{Examination, conclude},
     },
 };
+use fencedlock_lab::{
+    requests::JSON,
+    service_account::{ACCOUNT, BOUNDARY, Fixture, activate, is_refused},
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
-
-use super::fixture::{ACCOUNT, BOUNDARY, Fixture, activate, is_refused};
-use crate::{common::eventually, support::requests::JSON};
 
 /// Binds a rule to a ServiceAccount in the fixture's namespace, which is also the operator's.
 fn grant(fixture: &Fixture, account: &str, rule: Value) {

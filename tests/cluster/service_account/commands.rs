@@ -4,15 +4,16 @@
 use std::time::Duration;
 
 use fencedlock::api::{OwnerGrant, Verdict};
+use fencedlock_lab::{
+    RunningOperator,
+    lease::acquired_at,
+    service_account::{ACCOUNT, ENDLESS, Fixture, LOCK, Replica},
+};
+use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio::{process::Command, task::JoinHandle};
 
-use super::fixture::{ACCOUNT, ENDLESS, Fixture, LOCK, Replica};
-use crate::{
-    common::eventually,
-    recover::on_call,
-    support::{lab::RunningOperator, lease::acquired_at},
-};
+use crate::recover::on_call;
 
 const SHORT_DRAIN: Duration = Duration::from_secs(3);
 

@@ -6,15 +6,16 @@ use fencedlock::{
     boundary::{Activation, Backend, Backends, BuiltInBackends, ExamineRequest, Handover, Owner},
     epoch::Epoch,
 };
+use fencedlock_lab::{
+    requests::JSON,
+    service_account::{BOUNDARY, ENDLESS, Fixture, LOCK, activate, is_refused, until_draining},
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Client, api::Patch, client::Body};
 use serde_json::json;
 
-use super::{
-    fixture::{BOUNDARY, ENDLESS, Fixture, LOCK, activate, is_refused, until_draining},
-    webhook::{Webhook, held_config_map},
-};
-use crate::{common::eventually, support::requests::JSON};
+use super::webhook::{Webhook, held_config_map};
 
 /// `Ignore` is the defect twin: it admits the new owner while the former owner's create is still in flight.
 #[tokio::test]

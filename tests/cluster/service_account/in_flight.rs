@@ -6,6 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use fencedlock_lab::{
+    Lab,
+    requests::{JSON, MERGE, Requester},
+};
+use fencedlock_testkit::{eventually, proxy::Proxy, tools::tool};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
@@ -19,15 +24,6 @@ use tokio::{
 };
 
 use super::webhook::{Webhook, held_config_map};
-use crate::{
-    common::eventually,
-    support::{
-        Lab,
-        plane::tool,
-        proxy::Proxy,
-        requests::{JSON, MERGE, Requester},
-    },
-};
 
 const WRITE_DEADLINE_SECONDS: u64 = 34;
 /// A webhook call takes at most 30 s, so a slow mutating webhook first uses up this much of the deadline.

@@ -4,7 +4,6 @@ mod api_servers;
 mod availability;
 mod bypass;
 mod commands;
-pub mod fixture;
 mod handover;
 mod in_flight;
 mod operator;

@@ -7,6 +7,12 @@ use fencedlock::{
     boundary::kubernetes::ApiServers,
     operator::{Scope, Settings},
 };
+use fencedlock_lab::{
+    Lab, RunningOperator, condition, is_active,
+    lease::acquired_at,
+    service_account::{ACCOUNT, BOUNDARY, ENDLESS, Fixture, LOCK, Replica},
+};
+use fencedlock_testkit::{eventually, proxy::Proxy};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::{api::events::v1::Event, jiff::Timestamp};
 use kube::{
@@ -15,17 +21,6 @@ use kube::{
 };
 use serde::de::DeserializeOwned;
 use serde_json::json;
-
-use super::fixture::{ACCOUNT, BOUNDARY, ENDLESS, Fixture, LOCK, Replica};
-use crate::{
-    common::eventually,
-    support::{
-        Lab,
-        lab::{RunningOperator, condition, is_active},
-        lease::acquired_at,
-        proxy::Proxy,
-    },
-};
 
 async fn acquire(lab: &Lab, holder: &str, term: i32) {
     lab.lease(LOCK).put(Some(holder), Some(term), acquired_at(term.into())).await;

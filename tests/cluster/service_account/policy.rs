@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
-use super::fixture::{ACCOUNT, Fixture, Replica, activate, is_refused};
-use crate::{
-    common::eventually,
-    support::{
-        lab::{CHART, helm},
-        requests::{JSON, MERGE, Reply, Requester},
-    },
+use fencedlock_lab::{
+    requests::{JSON, MERGE, Reply, Requester},
+    service_account::{ACCOUNT, Fixture, Replica, activate, is_refused},
 };
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm},
+};
+use serde_json::{Value, json};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 

@@ -6,11 +6,10 @@ use fencedlock::boundary::{
     Backend, ExamineRequest, Handover,
     proof::{Outcome, Probe, ProbeFailure, conclude},
 };
+use fencedlock_lab::service_account::{ENDLESS, Fixture, activate};
+use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
-
-use super::fixture::{ENDLESS, Fixture, activate};
-use crate::common::eventually;
 
 async fn until_proven(backend: &dyn Backend) {
     eventually("a proof", async || {

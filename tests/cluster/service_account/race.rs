@@ -7,18 +7,14 @@ use std::{
     time::Duration,
 };
 
+use fencedlock_lab::{
+    requests::{JSON, Requester},
+    service_account::{ACCOUNT, Fixture, LOCK, Replica},
+};
+use fencedlock_testkit::{eventually, tools::tool};
 use kube::{api::ListParams, config::Kubeconfig};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-
-use super::fixture::{ACCOUNT, Fixture, LOCK, Replica};
-use crate::{
-    common::eventually,
-    support::{
-        plane::tool,
-        requests::{JSON, Requester},
-    },
-};
 
 /// The number of ReplicaSets in a race. Each needs one pod.
 const REPLICA_SETS: usize = 12;

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use fencedlock::api::{FencedLockStatus, OwnerGrant};
+use fencedlock_lab::{
+    RunningOperator,
+    service_account::{ENDLESS, Fixture, LOCK, Replica, is_refused},
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::MicroTime,
     jiff::{SignedDuration, Timestamp},
 };
 use kube::api::Patch;
 use serde_json::{Value, json};
-
-use super::fixture::{ENDLESS, Fixture, LOCK, Replica, is_refused};
-use crate::{common::eventually, support::lab::RunningOperator};
 
 /// Two pods whose nodes' clocks started ten minutes ago. Times are seconds on those clocks.
 struct Election {

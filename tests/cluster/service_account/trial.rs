@@ -8,6 +8,12 @@ use std::{
 };
 
 use fencedlock::api::conditions::find;
+use fencedlock_lab::{
+    lease::acquired_at,
+    requests::{JSON, Requester},
+    service_account::{BOUNDARY, Fixture, LOCK, Replica},
+};
+use fencedlock_testkit::eventually;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::MicroTime, jiff::Timestamp};
 use rustls::{
     ServerConfig,
@@ -19,15 +25,6 @@ use tokio::{
     net::TcpListener,
 };
 use tokio_rustls::TlsAcceptor;
-
-use super::fixture::{BOUNDARY, Fixture, LOCK, Replica};
-use crate::{
-    common::eventually,
-    support::{
-        lease::acquired_at,
-        requests::{JSON, Requester},
-    },
-};
 
 /// A node that is named like the namespace, and the log of each of its pods.
 struct Kubelet<'a> {

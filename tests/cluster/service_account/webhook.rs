@@ -3,6 +3,11 @@
 
 use std::{io, sync::Arc};
 
+use fencedlock_lab::{
+    Lab,
+    requests::{JSON, Requester},
+};
+use fencedlock_testkit::{TIMEOUT, eventually};
 use k8s_openapi::ByteString;
 use rustls::{
     ServerConfig,
@@ -16,14 +21,6 @@ use tokio::{
     time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
-
-use crate::{
-    common::{TIMEOUT, eventually},
-    support::{
-        Lab,
-        requests::{JSON, Requester},
-    },
-};
 
 /// A ConfigMap with the label that the webhook selects.
 pub fn held_config_map(name: &str) -> Value {

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use fencedlock::api::Verdict;
+use fencedlock_lab::{
+    lease::acquired_at,
+    service_account::{Fixture, LOCK, Replica},
+};
 use kube::api::Patch;
 use serde_json::json;
-
-use super::fixture::{Fixture, LOCK, Replica};
-use crate::support::lease::acquired_at;
 
 /// A pod of one revision of a Deployment.
 async fn pod_of_deployment(fixture: &Fixture, deployment: &str, hash: &str) -> Replica {

@@ -13,16 +13,14 @@ use axum::{
     Router,
     routing::{get, post},
 };
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_testkit::{TIMEOUT, proxy::Proxy, tools::tool};
 use http::StatusCode;
 use kube::{config::Kubeconfig, runtime::wait::await_condition};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, process::Command};
 
 use super::{Outcome, WorkerProcess, forward_proxy::ForwardProxy, worker};
-use crate::{
-    common::TIMEOUT,
-    support::{Lab, lease::acquired_at, plane::tool, proxy::Proxy},
-};
 
 /// Writes an edited copy of a kubeconfig.
 fn edited(lab: &Lab, original: &Path, edit: impl FnOnce(&mut Value)) -> PathBuf {

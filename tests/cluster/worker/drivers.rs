@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use fencedlock_lab::Lab;
+use fencedlock_test_servers::postgres::Db;
+
 use super::run_to_end;
-use crate::{pg::Db, postgres::guarded, support::Lab};
+use crate::postgres::guarded;
 
 const JAVA: &str = "java -XX:TieredStopAtLevel=1 -cp \"$DRIVERS/classes:$DRIVERS/lib/*\" Write";
 const NODE: &str = "node $DRIVERS/write.mjs";

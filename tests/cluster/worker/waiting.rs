@@ -1,5 +1,6 @@
 //! `--wait`, `--epoch-wait` and `--allow-no-epoch`.
 
+use fencedlock_lab::{Lab, lease::acquired_at};
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{MicroTime, Time},
     jiff::{SignedDuration, Timestamp},
@@ -8,11 +9,7 @@ use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
 
 use super::{WorkerProcess, run_to_end};
-use crate::{
-    postgres::critical_lock,
-    revoke::memory_boundary,
-    support::{Lab, lease::acquired_at},
-};
+use crate::{postgres::critical_lock, revoke::memory_boundary};
 
 const SHOW_EPOCH: &str = "echo ${FENCEDLOCK_EPOCH-none}";
 const NO_EPOCH: [&str; 3] = ["--allow-no-epoch", "--epoch-wait", "1s"];

@@ -9,15 +9,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::memory;
+use fencedlock_testkit::{repository, reserve_port, scratch_dir};
 
-use crate::common::reserve_port;
+use super::memory;
 
 /// The static binary that `make bench` names, or else the one that cargo built.
 pub fn program() -> PathBuf {
     std::env::var_os("FENCEDLOCK_BENCH_PROGRAM")
-        .unwrap_or_else(|| env!("CARGO_BIN_EXE_fencedlock").into())
-        .into()
+        .map_or_else(|| fencedlock_testkit::program().to_owned(), PathBuf::from)
 }
 
 /// The binary to benchmark.
@@ -61,13 +60,12 @@ impl Process {
                 (command, "bench-operator.log")
             }
             Binary::Peer => {
-                let mut command =
-                    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/bench/peer"));
+                let mut command = Command::new(repository().join(".cache/bench/peer"));
                 command.args(["--listen", &listen, "--from"]).arg(kubeconfig);
                 (command, "bench-peer.log")
             }
         };
-        let log = fs::File::create(Path::new(env!("CARGO_TARGET_TMPDIR")).join(log)).unwrap();
+        let log = fs::File::create(scratch_dir().join(log)).unwrap();
         let started = Instant::now();
         let child =
             command.stdout(Stdio::null()).stderr(log).spawn().expect("the binary exists: run `make bench`");

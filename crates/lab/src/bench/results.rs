@@ -1,7 +1,8 @@
 //! Collects benchmark results in measurement order and writes them to a file.
 
-use std::{fs, path::Path};
+use std::fs;
 
+use fencedlock_testkit::repository;
 use serde_json::{Value, json};
 
 const COMMAND: &str = "make bench";
@@ -36,7 +37,7 @@ impl Results {
 
     /// Writes benches/results/latest.json, keeping the results of other benchmarks.
     pub fn write(&self) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results/latest.json");
+        let path = repository().join("benches/results/latest.json");
         let before: Value =
             fs::read_to_string(&path).map_or(Value::Null, |text| serde_json::from_str(&text).unwrap());
         let is_from_other_benchmark = |other: &&Value| self.0.iter().all(|own| own["name"] != other["name"]);

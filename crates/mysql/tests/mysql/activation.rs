@@ -2,10 +2,11 @@
 
 use std::cell::Cell;
 
-use fencedlock::boundary::{Activation, Backend, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, Backend};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use serde_json::json;
-
-use crate::{common::eventually, support::*};
 
 /// Moves the fence ten times while two workers write, each pausing for some seconds before it commits. Returns
 /// the number of rows that appeared for an epoch after its successor's activation had returned.
@@ -77,9 +78,9 @@ async fn open_transaction_is_named_and_terminated_after_patience() {
     bystander.text("start transaction; select id from app.t where id = 1 for update").await;
 
     // Repeating the owner's activation neither waits for its transaction nor ends it.
-    assert_eq!(server.enforcing().activate(&owner(1)).await, Ok(Activation::Unchanged));
+    assert_eq!(server.enforcing().activate_now(&owner(1)).await, Ok(Activation::Unchanged));
     let name = format!("session {} of user \"worker\"", former.text("select connection_id()").await);
-    eventually("the blocker to be named", async || match patient.activate(&owner(2)).await.unwrap() {
+    eventually("the blocker to be named", async || match patient.activate_now(&owner(2)).await.unwrap() {
         Activation::Blocked(by) => by.starts_with(&name) && !by.contains("more"),
         outcome => panic!("{outcome:?}"),
     })
@@ -98,7 +99,7 @@ async fn a_session_that_only_reads_the_fence_is_named_but_not_terminated() {
     server.sql("create table app.checksums (n int)");
     let mut reader = server.session("admin").await;
     reader.text("start transaction; insert into app.checksums select count(*) from fencedlock.fences").await;
-    eventually("the reader to be named", async || match backend.activate(&owner(2)).await.unwrap() {
+    eventually("the reader to be named", async || match backend.activate_now(&owner(2)).await.unwrap() {
         Activation::Blocked(by) => by.contains("user \"admin\""),
         outcome => panic!("{outcome:?}"),
     })
@@ -126,7 +127,7 @@ async fn activation_waits_for_a_prepared_transaction() {
     // Both servers have lost the guard's lock after this.
     server.restart(&[]);
     for _ in 0..2 {
-        let outcome = backend.activate(&owner(2)).await.unwrap();
+        let outcome = backend.activate_now(&owner(2)).await.unwrap();
         assert!(matches!(&outcome, Activation::Blocked(by) if by.contains("\"late\"")), "{outcome:?}");
     }
 

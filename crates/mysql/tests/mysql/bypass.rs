@@ -1,9 +1,9 @@
 //! Each way around the guard is opened, and must be named.
 
-use fencedlock::boundary::{Backend, ExamineRequest, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{BackendExt, mysql::*};
 use serde_json::json;
-
-use crate::support::*;
 
 /// The bypasses, each prefixed with `!` if a writer can use it.
 async fn bypasses(backend: &MySql) -> String {

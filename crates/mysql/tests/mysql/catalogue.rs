@@ -1,14 +1,14 @@
 //! Tables that the catalogue omits, as MariaDB does while DDL holds an exclusive lock on them.
 
-use fencedlock::boundary::{Activation, Backend, ExamineError, ExamineRequest};
+use fencedlock_store::{Activation, ExamineError, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     sync::{mpsc, oneshot},
     task::JoinHandle,
 };
-
-use crate::{common::eventually, support::*};
 
 /// A RENAME that has locked a table, and waits for a reader of another one.
 struct Rename {
@@ -106,7 +106,7 @@ async fn an_exclusive_lock_neither_voids_a_proof_nor_lets_a_removal_miss_a_trigg
     prove(&backend).await;
 
     let rename = Rename::begin(&server, "app.other").await;
-    assert_eq!(backend.activate(&owner(2)).await, Ok(Activation::Activated));
+    assert_eq!(backend.activate_now(&owner(2)).await, Ok(Activation::Activated));
     rename.finish().await;
 
     let rename = Rename::begin(&server, "app.t").await;

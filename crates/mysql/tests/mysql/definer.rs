@@ -1,9 +1,9 @@
 //! The account that a guard runs as, when the operator's user changes or a table is renamed.
 
-use fencedlock::boundary::{Backend, ExamineRequest, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{BackendExt, mysql::*};
 use serde_json::json;
-
-use crate::support::*;
 
 const DEFINER_MISSING: u16 = 1449;
 const DENIED: u16 = 1142;

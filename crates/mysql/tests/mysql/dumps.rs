@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
-use fencedlock::boundary::{Backend, ExamineRequest, MovedBy};
+use fencedlock_store::{ExamineRequest, MovedBy};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::reserve_port;
 use serde_json::json;
-
-use crate::{common::reserve_port, support::*};
 
 /// The options of the manual's dump.
 const COMPLETE: [&str; 5] = ["--single-transaction", "--routines", "--databases", "app", "fencedlock"];

@@ -1,8 +1,8 @@
 //! Scheduled events, which all write as the login `event_scheduler`.
 
+use fencedlock_test_servers::mysql::*;
+use fencedlock_testkit::eventually;
 use serde_json::json;
-
-use crate::{common::eventually, support::*};
 
 /// Runs an event of `web` once, and returns whether its write landed.
 async fn run_event(server: &Server, name: &str) -> bool {

@@ -1,9 +1,8 @@
 //! Replicas that copy only the application's schema.
 
-use fencedlock::boundary::Backend;
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use serde_json::json;
-
-use crate::{common::eventually, support::*};
 
 /// Starts a replica that has the primary's users and table, and applies its later changes through a filter.
 async fn replica(primary: &Server, filter: &str) -> Server {
@@ -80,7 +79,7 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     let report = examine(&backend).await;
     assert_eq!(report.unproven_reason, Some("SideEffectNotAccepted"));
     assert!(report.examination.unfinished.unwrap().contains("acceptSideEffects lists FilteredReplicas"));
-    assert!(backend.activate(&owner(1)).await.unwrap_err().to_string().contains("FilteredReplicas"));
+    assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains("FilteredReplicas"));
     assert!(primary.sql_error(&print(&declared, &[])).contains("does not list FilteredReplicas"));
     assert_eq!(primary.sql("show databases like 'fencedlock'"), "");
     assert_follows(&primary, &replica).await;

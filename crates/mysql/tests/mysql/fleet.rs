@@ -2,17 +2,13 @@
 
 use std::pin::pin;
 
-use fencedlock::boundary::{
-    Activation, Backend, ExamineRequest, MovedBy, QueuedReport, Urgency, mysql::MySql,
-};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, Backend, ExamineRequest, MovedBy, QueuedReport, Urgency};
+use fencedlock_test_servers::{BackendExt, follower::Follower, mysql::*};
+use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::{future::join_all, poll};
 use serde_json::json;
 use tokio::time::timeout;
-
-use crate::{
-    common::{TIMEOUT, eventually, follower::Follower, proxy::Proxy},
-    support::*,
-};
 
 /// Boundaries `bN` of locks `lN` on tables `app.tN`, which reach the server as those of one operator do.
 fn fleet_at(server: &Server, url: &str, count: usize) -> Vec<MySql> {
@@ -35,7 +31,7 @@ fn fleet(server: &Server, count: usize) -> Vec<MySql> {
 /// Takes every place of the routine and urgent examinations, until the result is dropped.
 async fn congest<'a>(backend: &'a MySql, request: &'a ExamineRequest) -> Vec<QueuedReport<'a>> {
     let urgencies = [Urgency::Urgent, Urgency::Urgent, Urgency::Routine];
-    join_all(urgencies.map(|urgency| backend.queue_report(request, urgency))).await
+    join_all(urgencies.map(|urgency| backend.examine(request, urgency))).await
 }
 
 #[tokio::test]
@@ -74,7 +70,7 @@ async fn a_dropped_trigger_and_a_new_bypass_overtake_the_queued_examinations() {
     followers[0].has_changed().await;
     let running = congest(&fleet[0], &request).await;
     let [mut intact, mut damaged, mut bypassed] =
-        [0, 1, 2].map(|n| fleet[n].queue_report(&request, Urgency::Urgent));
+        [0, 1, 2].map(|n| fleet[n].examine(&request, Urgency::Urgent));
     assert!(
         poll!(&mut intact).is_pending()
             && poll!(&mut damaged).is_pending()
@@ -92,8 +88,7 @@ async fn a_dropped_trigger_and_a_new_bypass_overtake_the_queued_examinations() {
         "create schema other; create table other.parent (id int primary key); alter table app.t2 add foreign key (id) \
          references other.parent (id) on delete cascade",
     );
-    let report =
-        timeout(TIMEOUT, fleet[2].queue_report(&request, Urgency::Urgent)).await.unwrap().await.unwrap();
+    let report = timeout(TIMEOUT, fleet[2].examine(&request, Urgency::Urgent)).await.unwrap().await.unwrap();
     assert!(report.examination.bypasses.iter().any(|bypass| bypass.text.contains("cascades")), "{report:#?}");
 
     assert!(followers[0].has_changed().await, "any change of the privileges calls for an examination");
@@ -118,9 +113,9 @@ async fn a_raised_floor_overtakes_the_queued_examinations() {
     former.claim(&claim).await;
 
     let _running = congest(&backend, &applied).await;
-    assert!(poll!(backend.queue_report(&applied, Urgency::Urgent)).is_pending());
+    assert!(poll!(backend.examine(&applied, Urgency::Urgent)).is_pending());
     assert_eq!(former.code(INSERT).await, OK);
-    timeout(TIMEOUT, backend.queue_report(&raised, Urgency::Urgent)).await.unwrap().await.unwrap();
+    timeout(TIMEOUT, backend.examine(&raised, Urgency::Urgent)).await.unwrap().await.unwrap();
     assert_eq!(former.code(INSERT).await, NOT_OWNER);
 }
 
@@ -181,7 +176,7 @@ async fn an_activation_tells_a_long_queue_from_an_outage() {
     join_all(fleet.iter().map(|backend| activate(backend, 1))).await;
     let mut followers: Vec<_> = fleet.iter().map(|backend| Follower::new(backend)).collect();
     let next = owner(2);
-    let attempts = async || join_all((0..30).map(|_| fleet[0].activate(&next))).await;
+    let attempts = async || join_all((0..30).map(|_| fleet[0].activate_now(&next))).await;
 
     // Each attempt waits a second for this lock.
     let mut blocker = server.session("admin").await;
@@ -219,7 +214,7 @@ async fn a_canary_counts_for_identical_guards_that_were_requested_before_it() {
     let canaries = || server.sql("select count(*) from fencedlock.guards where length(boundary) = 0");
     join_all(fleet.iter().map(|backend| activate(backend, 1))).await;
     let [first, second, defective] = [(0, Urgency::Urgent), (1, Urgency::Urgent), (2, Urgency::Routine)]
-        .map(|(n, urgency)| fleet[n].queue_report(&request, urgency));
+        .map(|(n, urgency)| fleet[n].examine(&request, urgency));
     let (first, second, defective) = tokio::join!(first, second, defective);
     let reports = join_all([first, second]).await;
     assert!(reports.iter().all(|report| is_proven(report.as_ref().unwrap())), "{reports:#?}");
@@ -231,7 +226,7 @@ async fn a_canary_counts_for_identical_guards_that_were_requested_before_it() {
     eventually("one canary for two guards", async || {
         server.sql("delete from fencedlock.guards where length(boundary) = 0");
         let queued =
-            join_all(fleet[..2].iter().map(|backend| backend.queue_report(&request, Urgency::Urgent))).await;
+            join_all(fleet[..2].iter().map(|backend| backend.examine(&request, Urgency::Urgent))).await;
         assert!(join_all(queued).await.iter().all(|report| is_proven(report.as_ref().unwrap())));
         canaries() == "1"
     })

@@ -2,9 +2,8 @@
 
 use std::fs;
 
+use fencedlock_test_servers::mysql::*;
 use serde_json::{Value, json};
-
-use crate::support::*;
 
 /// The generated boundary, and roles.sql.
 type Generated = (Value, String);

@@ -2,13 +2,10 @@
 
 use std::cell::Cell;
 
-use fencedlock::boundary::{Backend, ExamineRequest};
+use fencedlock_store::{Backend, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::{eventually, proxy::Proxy};
 use serde_json::json;
-
-use crate::{
-    common::{eventually, proxy::Proxy},
-    support::*,
-};
 
 #[tokio::test]
 async fn observe_admits_and_records_every_writer() {
@@ -147,7 +144,7 @@ async fn interrupted_installation_resumes_and_never_refuses_the_owner() {
     let install = async {
         let owner = owner(7);
         for wakeups in (1..).step_by(3) {
-            if interrupted(changed.activate(&owner), wakeups).await.is_some() {
+            if interrupted(changed.activate_now(&owner), wakeups).await.is_some() {
                 break;
             }
         }
@@ -163,7 +160,7 @@ async fn interrupted_installation_resumes_and_never_refuses_the_owner() {
     assert_eq!(server.triggers(), "6");
 
     // A replica with the earlier spec does not undo the change.
-    assert!(server.backend(&boundary("Observe", both)).activate(&owner(7)).await.is_err());
+    assert!(server.backend(&boundary("Observe", both)).activate_now(&owner(7)).await.is_err());
     assert_eq!(former.code(INSERT).await, NOT_OWNER);
 }
 
@@ -173,7 +170,7 @@ async fn interrupted_activation_admits_one_owner_and_resumes() {
     let backend = server.enforcing();
     activate(&backend, 1).await;
     for epoch in 2.. {
-        let is_complete = interrupted(backend.activate(&owner(epoch)), epoch).await.is_some();
+        let is_complete = interrupted(backend.activate_now(&owner(epoch)), epoch).await.is_some();
         // The new owner writes first: the abandoned statement may still move the fence.
         let codes = [
             server.worker(epoch).await.code(INSERT).await,
@@ -206,7 +203,7 @@ async fn a_declared_table_keeps_its_guard_while_it_has_another_name() {
     activate(&backend, 2).await;
     server.sql("rename table app.t to app.migrating");
     let repair = ExamineRequest { repair: true, ..Default::default() };
-    let error = backend.examine(&repair).await.unwrap_err();
+    let error = backend.examine_now(&repair).await.unwrap_err();
     assert!(error.to_string().contains("does not exist"), "{error}");
     server.sql("rename table app.migrating to app.t");
     assert_eq!(server.worker(1).await.code(INSERT).await, NOT_OWNER);
@@ -358,8 +355,8 @@ async fn a_connection_that_died_during_an_installation_does_not_keep_the_guard_l
     }
     open.text("rollback").await;
     let backend = server.enforcing();
-    let error = backend.activate(&owner(2)).await.unwrap_err();
+    let error = backend.activate_now(&owner(2)).await.unwrap_err();
     assert!(error.to_string().contains("another operator replica"), "{error}");
-    eventually("the takeover", async || backend.activate(&owner(2)).await.is_ok()).await;
+    eventually("the takeover", async || backend.activate_now(&owner(2)).await.is_ok()).await;
     assert_ne!(server.worker(1).await.code(INSERT).await, OK);
 }

@@ -2,10 +2,11 @@
 
 use std::{cell::Cell, sync::Arc};
 
-use fencedlock::boundary::{Activation, Backend, ExamineRequest, MovedBy, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, ExamineRequest, MovedBy};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use serde_json::json;
-
-use crate::{common::eventually, support::*};
 
 const STALE_TICKET: u16 = 30004;
 const TICKET: &str = "call fencedlock.ticket('team/a')";
@@ -129,7 +130,7 @@ async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
     for session in [&mut stalled, &mut bystander] {
         session.text(&format!("start transaction; {INSERT}")).await;
     }
-    let _poll = tokio::spawn(backend.follow(Arc::new(|_| {})).unwrap());
+    let _poll = tokio::spawn(backend.follow_changes(Arc::new(|_| {})).unwrap());
     take(&mut late, "k").await.unwrap();
     assert_ne!(stalled.code("commit").await, OK);
     assert_eq!(bystander.code("commit").await, OK);

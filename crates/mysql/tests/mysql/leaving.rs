@@ -1,9 +1,9 @@
 //! Opening a guard, closing it again, and purging it.
 
-use fencedlock::boundary::{Activation, Backend, ExamineError, ExamineRequest, MovedBy, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, MovedBy};
+use fencedlock_test_servers::{BackendExt, mysql::*};
 use serde_json::{Value, json};
-
-use crate::support::*;
 
 const PURGE: [&str; 5] = ["remove", "db", "-n", "team", "--purge"];
 
@@ -109,7 +109,7 @@ async fn an_opened_guard_admits_the_later_owners_of_a_lease_until_it_is_closed()
     // No grant overtakes a write that the opened guard has admitted.
     let recreated = created(&server, "second");
     later.text(&format!("start transaction; {INSERT}")).await;
-    assert!(matches!(recreated.activate(&owner(9)).await, Ok(Activation::Blocked(_))));
+    assert!(matches!(recreated.activate_now(&owner(9)).await, Ok(Activation::Blocked(_))));
     later.text("commit").await;
     activate(&recreated, 9).await;
     assert_eq!(later.code(INSERT).await, NOT_OWNER);
@@ -182,7 +182,7 @@ async fn closing_waits_for_the_writes_without_a_claim_at_every_isolation_level()
 
             // At SERIALIZABLE, the twin's plain read locks too.
             let must_wait = is_sound || level == "serializable";
-            let outcome = recreated.activate(&owner(epoch)).await.unwrap();
+            let outcome = recreated.activate_now(&owner(epoch)).await.unwrap();
             assert_eq!(matches!(outcome, Activation::Blocked(_)), must_wait, "{level}: {outcome:?}");
             if is_sound {
                 let request = ExamineRequest { moved_by: MovedBy::Operator, ..Default::default() };
@@ -236,7 +236,7 @@ async fn an_opened_guard_leaves_its_table_to_another_lock_but_not_to_its_own() {
     let successor = server.backend(&other("t"));
     activate(&successor, 5).await;
     prove(&successor).await;
-    assert!(backend.activate(&owner(3)).await.is_err());
+    assert!(backend.activate_now(&owner(3)).await.is_err());
     assert_eq!(server.claiming("worker", &claim(5).replace("team/a", "team/b")).await.code(INSERT).await, OK);
 }
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{Activation, Backend, ExamineRequest, Urgency};
+use fencedlock_store::{Activation, Backend, ExamineRequest, Urgency};
+use fencedlock_test_servers::mysql::*;
+use fencedlock_testkit::TIMEOUT;
 use futures::future::join_all;
 use tokio::sync::mpsc::unbounded_channel;
-
-use crate::{common::TIMEOUT, support::*};
 
 /// As after a restart of the operator, every kind of work is requested many times at once.
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn simultaneous_work_stays_within_24_connections() {
         let (results, mut received) = unbounded_channel();
         let on_poll = Arc::new(move |result| _ = results.send(result));
         tokio::select! {
-            () = backend.follow_with_polls(Arc::new(drop), on_poll).unwrap() => unreachable!(),
+            () = backend.follow(Arc::new(drop), on_poll).unwrap() => unreachable!(),
             result = received.recv() => result.unwrap().unwrap(),
         }
     };
@@ -37,7 +37,7 @@ async fn an_activation_does_not_wait_for_queued_examinations() {
     let (backend, request) = (server.enforcing(), ExamineRequest::default());
     // These examinations never start, so those that get a turn keep it.
     let urgencies = [Urgency::Routine, Urgency::Urgent].repeat(30);
-    let queued = join_all(urgencies.into_iter().map(|urgency| backend.queue_report(&request, urgency)));
+    let queued = join_all(urgencies.into_iter().map(|urgency| backend.examine(&request, urgency)));
     tokio::select! {
         biased;
         _ = queued => panic!("the examinations are not limited"),

@@ -14,8 +14,6 @@
 mod activation;
 mod bypass;
 mod catalogue;
-#[path = "../support/mod.rs"]
-mod common;
 mod definer;
 mod dumps;
 mod events;
@@ -34,5 +32,4 @@ mod schema_change;
 mod servers;
 mod shared;
 mod snapshot;
-mod support;
 mod upgrade;

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use fencedlock_test_servers::{follower::Follower, mysql::*};
 use serde_json::json;
-
-use crate::{common::follower::Follower, support::*};
 
 #[derive(PartialEq)]
 enum Examines {

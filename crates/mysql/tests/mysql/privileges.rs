@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{Activation, Backend, ExamineRequest};
+use fencedlock_store::{Activation, Backend, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, mysql::*};
 use serde_json::json;
 use tokio::sync::mpsc::unbounded_channel;
-
-use crate::support::*;
 
 /// What the master user of every MySQL and MariaDB service of Amazon RDS has.
 const RDS: &str = "select, insert, update, delete, create, drop, reload, process, references, index, alter, show \
@@ -83,7 +82,7 @@ async fn the_administrator_of_each_managed_service_can_set_up_an_operator() {
         let claim = stalled.take("team/a", "k").await;
         stalled.claim(&claim).await;
         stalled.text(&format!("start transaction; {INSERT}")).await;
-        let poll = tokio::spawn(backend.follow(Arc::new(|_| {})).unwrap());
+        let poll = tokio::spawn(backend.follow_changes(Arc::new(|_| {})).unwrap());
         server.session("worker").await.take("team/a", "k").await;
         assert_ne!(stalled.code("commit").await, OK);
         poll.abort();
@@ -108,7 +107,7 @@ async fn an_operator_that_cannot_terminate_says_so_and_waits() {
         assert!(prove(&backend).await.cannot_terminate.unwrap().contains(expected));
         let mut stalled = server.worker(epoch).await;
         stalled.text(&format!("start transaction; {INSERT}")).await;
-        let outcome = backend.activate(&owner(epoch + 1)).await;
+        let outcome = backend.activate_now(&owner(epoch + 1)).await;
         assert!(matches!(outcome, Ok(Activation::Blocked(_))), "{outcome:?}");
         server.sql(&format!("grant {privilege} to fencedlock"));
         activate(&backend, epoch + 1).await;
@@ -153,7 +152,7 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
         let (events, mut received) = unbounded_channel();
         let polls = events.clone();
         // The first check starts when the future is polled, and compares with the examination before it.
-        let follow = backend.follow_with_polls(
+        let follow = backend.follow(
             Arc::new(move |_| _ = events.send("change")),
             Arc::new(move |result| _ = polls.send(if result.is_ok() { "answer" } else { "outage" })),
         );
@@ -167,8 +166,7 @@ async fn the_poll_reports_changed_privileges_and_an_outage() {
 
     let first_poll = async || {
         let (results, mut received) = unbounded_channel();
-        let follow =
-            backend.follow_with_polls(Arc::new(|_| {}), Arc::new(move |result| _ = results.send(result)));
+        let follow = backend.follow(Arc::new(|_| {}), Arc::new(move |result| _ = results.send(result)));
         tokio::select! {
             () = follow.unwrap() => unreachable!(),
             result = received.recv() => result.unwrap(),

@@ -5,10 +5,10 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use fencedlock::boundary::{Backend, ExamineRequest, proof::conclude};
+use fencedlock_store::{ExamineRequest, proof::conclude};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
-
-use crate::{common::eventually, support::*};
 
 #[tokio::test]
 async fn proof_changes_no_data_and_counts_only_real_refusals() {
@@ -85,8 +85,9 @@ async fn table_swap_and_dropped_trigger_void_the_proof_until_repaired() {
     activate(&backend, 2).await;
     let changes = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&changes);
-    let _poll =
-        tokio::spawn(backend.follow(Arc::new(move |_| _ = counter.fetch_add(1, Ordering::SeqCst))).unwrap());
+    let _poll = tokio::spawn(
+        backend.follow_changes(Arc::new(move |_| _ = counter.fetch_add(1, Ordering::SeqCst))).unwrap(),
+    );
     eventually("the first check", async || changes.load(Ordering::SeqCst) == 1).await;
     let proven = prove(&backend).await;
 

@@ -2,14 +2,11 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{Backend, ExamineRequest};
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::{TIMEOUT, eventually};
 use serde_json::json;
 use tokio::sync::mpsc::unbounded_channel;
-
-use crate::{
-    common::{TIMEOUT, eventually},
-    support::*,
-};
 
 /// The names of the function, the procedure and the log that the triggers of `app.t` use.
 fn called(server: &Server) -> [String; 3] {
@@ -54,7 +51,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
         (format!("drop table {log}"), "a table in schema fencedlock", 1146),
     ] {
         let (changes, mut received) = unbounded_channel();
-        let follow = backend.follow(Arc::new(move |_| _ = changes.send(()))).unwrap();
+        let follow = backend.follow_changes(Arc::new(move |_| _ = changes.send(()))).unwrap();
         prove(&backend).await;
         server.sql(&change);
         let poll = tokio::spawn(follow);
@@ -77,7 +74,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     server.sql(&admit_everything(&function));
     let mut former = server.worker(2).await;
     former.text(&format!("start transaction; {INSERT}")).await;
-    assert!(backend.activate(&owner(3)).await.unwrap_err().to_string().contains("open transaction"));
+    assert!(backend.activate_now(&owner(3)).await.unwrap_err().to_string().contains("open transaction"));
     former.text("commit").await;
     activate(&backend, 3).await;
     assert_eq!(former.code(INSERT).await, NOT_OWNER);

@@ -2,10 +2,9 @@
 
 use std::{cell::Cell, fs, process::Command};
 
-use fencedlock::boundary::Backend;
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use serde_json::json;
-
-use crate::{common::eventually, support::*};
 
 /// Holds the tool before it copies the rows, for as long as a file exists.
 const PLUGIN: &str = "package pt_online_schema_change_plugin; sub new { bless {}, shift } sub before_copy_rows { \

@@ -6,20 +6,21 @@ use std::{
     time::Instant,
 };
 
-use fencedlock::boundary::{Activation, Backend, ExamineError, ExamineRequest, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, StoreError};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
 };
 
-use crate::{common::eventually, support::*};
-
 async fn assert_unsupported(backend: &MySql, expected: &str) {
     let report = examine(backend).await;
     assert!(report.voids_proof && report.unproven_reason == Some("NotSupported"), "{report:#?}");
     assert!(report.examination.unfinished.unwrap().contains(expected));
-    assert!(backend.activate(&owner(1)).await.unwrap_err().to_string().contains(expected));
+    assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains(expected));
 }
 
 /// A backend behind a proxy that answers one query as ProxySQL does.
@@ -109,7 +110,7 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
 async fn standbys(backend: &MySql) -> Vec<String> {
     let since = Instant::now();
     examine(backend).await;
-    fencedlock_store::Backend::replication_after(backend, since).pop().unwrap().1.standbys
+    backend.replication_after(since).pop().unwrap().1.standbys
 }
 
 #[tokio::test]
@@ -199,8 +200,8 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
     replica.sql("stop replica");
     let owner = owner(1);
     let without_write = primary.enforcing().with_defect("activations + 1", "activations");
-    assert_eq!(without_write.activate(&owner).await, Ok(Activation::Unchanged));
-    let mut repeating = backend.activate(&owner);
+    assert_eq!(without_write.activate_now(&owner).await, Ok(Activation::Unchanged));
+    let mut repeating = backend.activate_now(&owner);
     let waiting = "select count(*) from information_schema.processlist where state like '%semi-sync ACK%'";
     tokio::select! {
         outcome = &mut repeating => panic!("{outcome:?} without the replica"),
@@ -251,8 +252,8 @@ async fn tls_verifies_the_certificate_and_the_host() {
         let url = server.url("fencedlock").replace("127.0.0.1", host) + query;
         let result = backend_at(url, authorities, &boundary("Observe", json!({}))).observe().await;
         assert_eq!(
-            result.as_ref().err().map(|error| error.category()),
-            (!is_accepted).then_some("refused"),
+            result.as_ref().err().map(|error| matches!(error, StoreError::Refused(_))),
+            (!is_accepted).then_some(true),
             "{host}{query}: {result:?}"
         );
     }

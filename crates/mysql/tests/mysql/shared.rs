@@ -1,10 +1,9 @@
 //! Tables that other users and other locks write too.
 
-use fencedlock::boundary::{Activation, Backend};
+use fencedlock_store::Activation;
+use fencedlock_test_servers::{BackendExt, mysql::*};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::json;
-
-use crate::support::*;
 
 #[tokio::test]
 async fn other_users_need_no_claim_and_delay_no_takeover() {
@@ -19,7 +18,7 @@ async fn other_users_need_no_claim_and_delay_no_takeover() {
             .await;
         open.push(web);
     }
-    assert_eq!(backend.activate(&owner(2)).await, Ok(Activation::Activated));
+    assert_eq!(backend.activate_now(&owner(2)).await, Ok(Activation::Activated));
     for web in &mut open {
         web.text("commit").await;
     }
@@ -80,7 +79,7 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
     };
     let exclusive = of_other_lock(boundary("Enforce", json!({})));
     assert!(examine(&exclusive).await.examination.shared.unwrap().contains("team/db"));
-    assert!(exclusive.activate(&owner(5)).await.is_err());
+    assert!(exclusive.activate_now(&owner(5)).await.is_err());
     let sharing = of_other_lock(shared("Enforce", "t"));
     activate(&sharing, 5).await;
     assert_eq!(prove(&sharing).await.examination.others[0].boundary, "team/db");

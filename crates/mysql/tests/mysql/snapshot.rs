@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
-    api::BoundarySpecAdditions,
-    boundary::{Backend, mysql::MySql, proof::conclude},
-};
+use fencedlock_core::api::BoundarySpecAdditions;
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Backend, proof::conclude};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::TIMEOUT;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 use tokio::{sync::mpsc::unbounded_channel, time::timeout};
-
-use crate::{common::TIMEOUT, support::*};
 
 const INCREMENT: &str = "select v + 1 into @next from app.t; update app.t set v = @next";
 const WITHOUT_CHECK: (&str, &str) = (
@@ -202,10 +201,11 @@ async fn the_poll_notices_a_stale_write_with_a_fresh_claim() {
     let lock = Lock::new(&server, "Observe", true);
     let (events, mut received) = unbounded_channel();
     let polls = events.clone();
-    let follow = lock.backend.clone().with_poll_period(POLL_PERIOD).follow_with_polls(
-        Arc::new(move |_| _ = events.send("change")),
-        Arc::new(move |_| _ = polls.send("answer")),
-    );
+    let follow = lock
+        .backend
+        .clone()
+        .with_poll_period(POLL_PERIOD)
+        .follow(Arc::new(move |_| _ = events.send("change")), Arc::new(move |_| _ = polls.send("answer")));
     examine(&lock.backend).await;
     let (claim, mut former) = (lock.hand_over().await, server.session("worker").await);
     former.claim_fresh(&claim).await;
@@ -283,7 +283,7 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     let report = examine(&lock.backend).await;
     assert_eq!(report.unproven_reason, Some("SideEffectNotAccepted"));
     assert!(report.examination.unfinished.unwrap().contains("acceptSideEffects lists SnapshotConflicts"));
-    assert!(lock.backend.activate(&owner(1)).await.is_err());
+    assert!(lock.backend.activate_now(&owner(1)).await.is_err());
     assert_eq!(server.sql("show databases like 'fencedlock'"), "");
 
     // The twin: the accepted effect is real.

@@ -2,10 +2,11 @@
 
 use std::{cell::Cell, fs};
 
-use fencedlock::boundary::{Activation, Backend, ExamineError, ExamineRequest, Report, mysql::MySql};
+use fencedlock_mysql::MySql;
+use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, Report};
+use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_testkit::{eventually, repository};
 use serde_json::{Value, json};
-
-use crate::{common::eventually, support::*};
 
 const WRITE: &str = "insert into depot.stock () values ()";
 const DEFINERS: &str = "select group_concat(distinct substring_index(definer, '@', 1)), count(*) from \
@@ -22,9 +23,8 @@ struct Stored {
 
 impl Stored {
     async fn load(release: &str) -> Self {
-        let file = |name: &str| {
-            fs::read(format!("{}/tests/compat/{release}/demo/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
-        };
+        let file =
+            |name: &str| fs::read(repository().join(format!("tests/compat/{release}/demo/{name}"))).unwrap();
         let text = |name: &str| String::from_utf8(file(name)).unwrap();
         let server = Server::start(&[]);
         server.sql(&text("mariadb-users.sql"));

@@ -1,10 +1,13 @@
 //! Tests that activation is monotonic, idempotent and safe with open transactions and interruptions.
 
-use crate::support::{Db, activate, claim, examine, sqlstate, text, until};
-use fencedlock::{
+use fencedlock_core::{
     api::GuardMode,
-    boundary::{Activation, Backend, Fence},
     epoch::{Epoch, Holder},
+};
+use fencedlock_store::{Activation, Backend, ExamineRequest, Fence};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, activate, claim, examine, sqlstate, text, until},
 };
 
 fn fence(epoch: u64, holder: &str) -> Fence {
@@ -370,8 +373,7 @@ async fn an_earlier_declaration_never_replaces_a_later_one() {
     examine(&observing).await;
     examine(&enforcing).await;
     activate(&enforcing, 7, "a").await;
-    let late =
-        observing.examine(&fencedlock::boundary::ExamineRequest::default()).await.unwrap_err().to_string();
+    let late = observing.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
     assert!(late.contains("generation 2") && late.contains("generation 1"), "{late}");
     assert_eq!(sqlstate(&db.session_with_claim(&claim(6, "z")).await, "update t set v = v").await, "FL002");
 }

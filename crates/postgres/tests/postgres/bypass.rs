@@ -1,13 +1,14 @@
 //! Creates each bypass of the guard and checks that it is reported.
 
-use crate::support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate};
-use fencedlock::{
-    api::GuardMode,
-    boundary::{
-        Backend, ExamineRequest,
-        postgres::Postgres,
-        proof::{Examination, conclude},
-    },
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{
+    ExamineRequest,
+    proof::{Examination, conclude},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
@@ -61,9 +62,7 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
         let db = Db::new().await;
         let boundary = enforcing(&db).await;
         activate(&boundary, 7, "a").await;
-        let trigger =
-            crate::support::text(&db.admin, "select tgname from pg_trigger where tgrelid = 't'::regclass")
-                .await;
+        let trigger = text(&db.admin, "select tgname from pg_trigger where tgrelid = 't'::regclass").await;
         let guard = format!("fencedlock.\"{}_guard\"", trigger.trim_start_matches("fencedlock_"));
         let sql = sql
             .replace("TRIGGER", &format!("\"{trigger}\""))
@@ -79,7 +78,7 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
         let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
         assert!(evidence.guard_altered.is_some());
         let repaired = boundary
-            .examine(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
+            .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
             .await
             .unwrap();
         assert!(repaired.guard_altered.is_none() && is_proven(&repaired), "{sql}: {repaired:?}");
@@ -182,7 +181,7 @@ async fn writer_bypasses_are_reported() {
         let db = Db::on(&server).await;
         let boundary = enforcing(&db).await;
         activate(&boundary, 7, "a").await;
-        let base = crate::support::text(
+        let base = text(
             &db.admin,
             "select replace(tgname, 'fencedlock_', '') from pg_trigger where tgrelid = 't'::regclass",
         )
@@ -464,11 +463,8 @@ async fn a_finding_is_not_lost_in_an_error() {
         found.unfinished
     );
     busy.batch_execute("rollback").await.unwrap();
-    let trigger = crate::support::text(
-        &db.admin,
-        "select tgname from pg_trigger where tgrelid = 'p'::regclass limit 1",
-    )
-    .await;
+    let trigger =
+        text(&db.admin, "select tgname from pg_trigger where tgrelid = 'p'::regclass limit 1").await;
     db.admin
         .batch_execute(&format!(
             "alter table p disable trigger \"{trigger}\"; revoke {} from {}",
@@ -483,7 +479,7 @@ async fn a_finding_is_not_lost_in_an_error() {
 /// A writer that may only insert, delete or update one column is probed with that operation.
 #[tokio::test]
 async fn a_writer_is_probed_with_the_privileges_it_has() {
-    use fencedlock::boundary::proof::{Outcome, Probe};
+    use fencedlock_store::proof::{Outcome, Probe};
     let db = Db::new().await;
     for privileges in ["insert (id)", "update (v)", "delete", "insert"] {
         db.admin
@@ -613,14 +609,15 @@ async fn a_table_owner_with_login_is_reported_with_fixes_that_disable_no_login()
 #[tokio::test]
 async fn the_operator_is_never_advised_to_join_an_administrator() {
     // Before PostgreSQL 16, such roles can bypass every guard on their server.
-    let server = crate::support::Server::start("administrators", &[]);
+    let server = Server::start("administrators", &[]);
     let db = Db::on(&server).await;
     let roles = "create role creator createrole; create role rds_superuser; create role master in role \
                  rds_superuser; create role deputy in role master; create role ordinary";
     db.admin.batch_execute(roles).await.unwrap();
     for owner in ["postgres", "creator", "rds_superuser", "deputy", "ordinary"] {
         db.admin.batch_execute(&format!("alter table t owner to {owner}")).await.unwrap();
-        let error = db.boundary(GuardMode::Enforce).examine(&ExamineRequest::default()).await.unwrap_err();
+        let error =
+            db.boundary(GuardMode::Enforce).examine_now(&ExamineRequest::default()).await.unwrap_err();
         let (message, is_ordinary) = (error.to_string(), owner == "ordinary");
         assert_eq!(message.contains(&format!("GRANT {owner} TO")), is_ordinary, "{message}");
         assert_eq!(message.contains("ALTER TABLE public.t OWNER TO"), !is_ordinary, "{message}");
@@ -653,7 +650,7 @@ async fn a_missing_privilege_is_reported_before_any_bypass() {
         if expected.contains("SCHEMA") {
             db.admin.batch_execute("create schema fencedlock").await.unwrap();
         }
-        let message = boundary.examine(&ExamineRequest::default()).await.unwrap_err().to_string();
+        let message = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
         assert!(
             message.contains("cannot install the guard")
                 && message.contains(&expected)

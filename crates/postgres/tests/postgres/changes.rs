@@ -3,20 +3,23 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
+use fencedlock_core::{
     api::{GuardMode, WritesPerEpoch},
-    boundary::{Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy, Owner},
     epoch::Epoch,
 };
+use fencedlock_store::{Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy, Owner};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
+};
+use fencedlock_testkit::TIMEOUT;
 use futures::future::join_all;
 use serde_json::json;
 use tokio::{sync::mpsc, task::JoinSet};
 
 use crate::{
-    common::TIMEOUT,
     conditional::{App, HELD},
     shared::world::World,
-    support::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
 };
 
 const SWAP: &str = "alter table t rename to old; alter table next rename to t";
@@ -35,7 +38,7 @@ async fn an_activation_repairs_the_guard_or_fails() {
     let empty_guard = format!(
         "create or replace function fencedlock.{}_guard() returns trigger language plpgsql as 'begin \
          return null; end'",
-        fencedlock::boundary::postgres::trigger("team", "db", "writer").trim_start_matches("fencedlock_")
+        fencedlock_postgres::trigger("team", "db", "writer").trim_start_matches("fencedlock_")
     );
     for change in [SWAP, DISABLE, &empty_guard] {
         let db = Db::new().await;
@@ -43,7 +46,7 @@ async fn an_activation_repairs_the_guard_or_fails() {
         let boundary = db.fenced(1, "a").await;
         let former = db.session_with_claim(&claim(1, "a")).await;
         db.admin.batch_execute(&format!("{change}; revoke {} from {}", db.owner, db.operator)).await.unwrap();
-        let error = boundary.activate(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
+        let error = boundary.activate_now(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
         assert!(error.to_string().contains("cannot install the guard"), "{change}: {error}");
         assert_eq!(
             sqlstate(&former, "update t set v = v").await,
@@ -64,7 +67,7 @@ async fn a_view_in_place_of_a_table_fails_the_activation() {
         .batch_execute("create table next (like t); drop table t; create view t as table next")
         .await
         .unwrap();
-    let error = boundary.activate(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
+    let error = boundary.activate_now(&Owner::nobody(Epoch::new(2).unwrap())).await.unwrap_err();
     assert!(error.to_string().contains("is not a table"), "{error}");
     assert_voids(&boundary, "is not a table").await;
 }
@@ -140,7 +143,7 @@ impl Follower {
         let mut task = JoinSet::new();
         task.spawn(
             boundary
-                .follow(Arc::new(move |change| _ = sender.send(change)))
+                .follow_changes(Arc::new(move |change| _ = sender.send(change)))
                 .expect("the backend follows changes"),
         );
         Self { changes, _task: task }
@@ -208,7 +211,7 @@ async fn the_catalogue_check_compares_with_what_was_proven_since_the_last_check(
     let boundary = db.with_default_period("db", "writer", db.spec(), GuardMode::Enforce, 1);
     assert_eq!(activate(&boundary, 1, "a").await, Activation::Activated);
     let (sender, mut changes) = mpsc::unbounded_channel();
-    let mut checks = boundary.follow(Arc::new(move |change| _ = sender.send(change))).unwrap();
+    let mut checks = boundary.follow_changes(Arc::new(move |change| _ = sender.send(change))).unwrap();
     // The checks run only while this waits.
     let mut next_change = async || {
         tokio::select! {
@@ -247,7 +250,7 @@ async fn the_catalogue_check_reports_changes_that_leave_the_triggers_intact() {
         let boundary = db.boundary(GuardMode::Enforce);
         let worker = db.session(&db.writer).await;
         boundary
-            .examine(&ExamineRequest {
+            .examine_now(&ExamineRequest {
                 moved_by: MovedBy::Owners { floor: 0, newest: None },
                 ..ExamineRequest::default()
             })
@@ -319,14 +322,14 @@ async fn a_nologin_role_is_a_bypass_while_it_has_a_session() {
         db.admin.batch_execute(&sql).await.unwrap();
         let session = db.session(&format!("{owner}_ci")).await;
         db.admin.batch_execute(&format!("alter role {owner}_ci nologin")).await.unwrap();
-        let bypasses = boundary.examine(&ExamineRequest::default()).await.unwrap().bypasses;
+        let bypasses = boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses;
         assert!(
             bypasses.iter().any(|bypass| bypass.text.contains(owner) && bypass.text.contains("terminate")),
             "{bypasses:?}"
         );
         drop(session);
         db.until_disconnected(&format!("{owner}_ci")).await;
-        assert_eq!(boundary.examine(&ExamineRequest::default()).await.unwrap().bypasses, []);
+        assert_eq!(boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses, []);
     }
 }
 
@@ -352,7 +355,8 @@ async fn a_later_error_hides_no_finding() {
         app.db.writer
     );
     app.db.admin.batch_execute(&sql).await.unwrap();
-    let found = app.boundary(HELD, WritesPerEpoch::Many).examine(&ExamineRequest::default()).await.unwrap();
+    let found =
+        app.boundary(HELD, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(found.unfinished.is_some() && found.bypasses[0].text.contains("DELETE"), "{found:?}");
 }
 
@@ -367,7 +371,7 @@ async fn an_unreadable_counter_is_not_zero() {
         .batch_execute(&format!("revoke all on {counter} from {}, {}", db.operator, db.owner))
         .await
         .unwrap();
-    let error = boundary.examine(&ExamineRequest::default()).await.unwrap_err();
+    let error = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err();
     assert!(error.to_string().contains("may not read sequence"), "{error}");
 }
 
@@ -401,10 +405,10 @@ async fn no_owner_starts_while_a_former_one_can_write_an_unguarded_child() {
     let next = Owner::nobody(Epoch::new(2).unwrap());
     db.create_table("child", "() inherits (t)").await;
     former.batch_execute("begin; insert into child values (3)").await.unwrap();
-    assert!(boundary.activate(&next).await.unwrap_err().to_string().contains("open transactions"));
+    assert!(boundary.activate_now(&next).await.unwrap_err().to_string().contains("open transactions"));
     former.batch_execute("commit").await.unwrap();
     db.admin.batch_execute(&format!("revoke {} from {}", db.owner, db.operator)).await.unwrap();
-    assert!(boundary.activate(&next).await.unwrap_err().to_string().contains("only its owner"));
+    assert!(boundary.activate_now(&next).await.unwrap_err().to_string().contains("only its owner"));
     db.admin.batch_execute(&format!("revoke all on child from {}", db.writer)).await.unwrap();
     assert_eq!(activate(&boundary, 3, "c").await, Activation::Activated);
 }

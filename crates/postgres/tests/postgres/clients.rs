@@ -7,16 +7,11 @@ use std::{
     sync::Arc,
 };
 
-use crate::common::{eventually, reserve_port};
-use crate::support::{Db, activate, claim, connect, sqlstate, text};
-use fencedlock::{
-    api::GuardMode,
-    boundary::{
-        Activation, Backend,
-        postgres::{BoundaryRef, ConnectionSource, Postgres},
-    },
-    epoch::claim::pgoptions,
-};
+use fencedlock_core::{api::GuardMode, epoch::claim::pgoptions};
+use fencedlock_postgres::{BoundaryRef, Postgres};
+use fencedlock_store::{Activation, Backend, ConnectionSource};
+use fencedlock_test_servers::postgres::{Db, activate, claim, connect, sqlstate, text};
+use fencedlock_testkit::{eventually, repository, reserve_port};
 
 fn run(command: &mut Command) -> (bool, String) {
     let output = command.output().unwrap();
@@ -28,7 +23,7 @@ fn run(command: &mut Command) -> (bool, String) {
 
 /// Python with psycopg.
 pub fn python() -> PathBuf {
-    let python = Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/clients/python/bin/python");
+    let python = repository().join(".cache/clients/python/bin/python");
     assert!(
         python.exists(),
         "{} is missing: run hack/build-clients.sh (or `make test`, which does)",

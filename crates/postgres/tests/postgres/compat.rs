@@ -1,26 +1,27 @@
 //! Upgrades from the databases of earlier versions: no fence decreases, no guard admits a former owner at any
 //! point, and no SQL name is removed.
 
-#[path = "../compat/database.rs"]
-mod database;
-#[path = "../compat/stored.rs"]
-mod stored;
-
 use std::{cell::Cell, collections::BTreeSet, process::Command, time::Duration};
 
-use crate::support::{self as pg, Db, activate, examine, is_proven, sqlstate, text, texts};
-use fencedlock::{
-    api::{GuardMode, WriteBoundary},
-    boundary::{
-        Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy,
-        postgres::{BoundaryRef, ConnectionSource, Postgres, trigger},
-    },
-    ledger::{
-        LedgerLocation, Roles,
-        read::{OperationFilter as Operations, Reader},
-    },
+use fencedlock_client::ledger::{LedgerLocation, Roles};
+use fencedlock_core::api::{GuardMode, WriteBoundary};
+use fencedlock_postgres::{
+    BoundaryRef, Postgres,
+    ledger::read::{OperationFilter as Operations, Reader},
+    trigger,
 };
-use stored::{StoredVersion, assert_none_removed, versions};
+use fencedlock_store::{
+    Activation, Backend, Change, ConnectionSource, ExamineError, ExamineRequest, MovedBy,
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{self as pg, Db, activate, examine, is_proven, sqlstate, text, texts},
+    stored_database::{self, SAME_TABLES, reapply_manual_guard, run_as_owner},
+};
+use fencedlock_testkit::{
+    TIMEOUT, eventually,
+    stored::{self, StoredVersion, assert_none_removed, versions},
+};
 use tokio_postgres::Client;
 
 /// A stored WriteBoundary of type Postgres.
@@ -110,7 +111,7 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
     for (stored, is_next) in
         versions().into_iter().flat_map(|stored| [(stored.clone(), false), (stored, true)])
     {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "import-db");
         let write = "update public.bookings set booked_by = booked_by";
         let former = db.session_with_claim(&guard.claim("1@web-a")).await;
@@ -161,7 +162,7 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
 #[tokio::test]
 async fn a_manually_installed_guard_keeps_working() {
     for stored in versions() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "stock-db");
         let backend = guard.backend(&db, "looker");
         let former = db.session_with_claim(&guard.claim("1@web-a")).await;
@@ -170,7 +171,7 @@ async fn a_manually_installed_guard_keeps_working() {
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
         assert_eq!(activate(&backend, 3, "web-c").await, Activation::Activated);
         probe_after_each_ddl(&db, &guard, write).await;
-        stored.reapply_manual_guard(&db).await;
+        reapply_manual_guard(&stored, &db).await;
         assert_eq!(unguarded_after(&db.admin).await, BTreeSet::new());
         let examined = examine(&backend).await;
         assert!(is_proven(&examined), "{examined:#?}");
@@ -188,7 +189,7 @@ fn before_812825b() -> [StoredVersion; 3] {
 #[tokio::test]
 async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
     for stored in before_812825b() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let backend = Guard::load(&stored, "stock-db").backend(&db, "looker");
         let cause = match backend.report(&ExamineRequest::default()).await {
             Err(ExamineError::VoidsProof(cause)) => cause.to_string(),
@@ -203,13 +204,13 @@ async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
 #[tokio::test]
 async fn the_first_poll_of_an_earlier_guard_requests_an_examination() {
     for stored in before_812825b() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let backend = Guard::load(&stored, "import-db").backend(&db, "operator");
         let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
         let on_change = std::sync::Arc::new(move |change| _ = sender.send(change));
         tokio::select! {
-            () = backend.follow(on_change).unwrap() => unreachable!(),
-            change = tokio::time::timeout(crate::common::TIMEOUT, changes.recv()) => {
+            () = backend.follow_changes(on_change).unwrap() => unreachable!(),
+            change = tokio::time::timeout(TIMEOUT, changes.recv()) => {
                 assert_eq!(change, Ok(Some(Change::Guard)), "{}", stored.version);
             }
         }
@@ -231,7 +232,7 @@ async fn while_writing(clients: &[(&Client, &str)], write: &str, upgrade: impl F
     let upgrade = async {
         upgrade.await;
         let upgraded = rounds.get();
-        crate::common::eventually("more writes", async || rounds.get() > upgraded + 1).await;
+        eventually("more writes", async || rounds.get() > upgraded + 1).await;
         is_done.set(true);
     };
     tokio::join!(load, upgrade);
@@ -239,7 +240,7 @@ async fn while_writing(clients: &[(&Client, &str)], write: &str, upgrade: impl F
 
 /// Proves the guard, and returns whether it is still that of an earlier version.
 async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineRequest) -> bool {
-    let examined = backend.examine(request).await.unwrap();
+    let examined = backend.examine_now(request).await.unwrap();
     assert!(is_proven(&examined), "{examined:#?}");
     examined.notes.iter().any(|note| note.contains("earlier version"))
 }
@@ -249,11 +250,11 @@ async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineReque
 async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
     let stored = stored::version("812825b");
     for (has_tokens, is_manual) in [(false, false), (false, true), (true, false)] {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "stock-db");
         let mut request = ExamineRequest::default();
         if has_tokens {
-            stored.as_owner(&db, &stored.text("token-guard.sql")).await;
+            run_as_owner(&db, &stored.text("token-guard.sql")).await;
             request.moved_by = MovedBy::Owners { floor: 0, newest: None };
         }
         let former = db.session_with_claim(&guard.claim("1@web-a")).await;
@@ -263,7 +264,7 @@ async fn guards_with_one_fence_of_812825b_upgrade_while_their_owner_writes() {
         while_writing(&[(&owner, "ok"), (&former, "FL002")], write, async {
             assert!(is_proven_as_earlier_version(&guard.backend(&db, "looker"), &request).await);
             if is_manual {
-                stored.reapply_manual_guard(&db).await;
+                reapply_manual_guard(&stored, &db).await;
             } else {
                 // The first role could still move the fence, which is a bypass.
                 db.admin.batch_execute("drop owned by looker_812825b").await.unwrap();
@@ -309,7 +310,7 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
         .output()
         .unwrap();
     assert!(loaded.status.success(), "{loaded:?}");
-    admin.batch_execute(database::SAME_TABLES).await.unwrap();
+    admin.batch_execute(SAME_TABLES).await.unwrap();
 
     let is_orders =
         |item: &serde_json::Value| item["kind"] == "WriteBoundary" && item["metadata"]["name"] == "orders";
@@ -352,7 +353,7 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
 #[tokio::test]
 async fn an_observing_guard_keeps_counting() {
     for stored in versions() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let mut guard = Guard::load(&stored, "report-db");
         let former = db.session_with_claim(&guard.claim("1@web-a")).await;
         let write = "update reports set figures = figures";
@@ -372,7 +373,7 @@ async fn an_observing_guard_keeps_counting() {
 #[tokio::test]
 async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
     for stored in before_812825b() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let guard = Guard::load(&stored, "import-db");
         let backend = guard.backend(&db, "operator");
         let error = backend.open().await.unwrap_err().to_string();
@@ -407,7 +408,7 @@ async fn an_earlier_guard_is_opened_in_a_copy_and_purged() {
 #[tokio::test]
 async fn a_ledger_keeps_its_operations_across_an_upgrade() {
     for stored in versions() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let version = &stored.version;
         let location = LedgerLocation::new("public", "charges", &stored.namespace(), "import").unwrap();
         let access = ConnectionSource::Given { url: db.url(&db.operator), authorities: None };
@@ -420,7 +421,7 @@ async fn a_ledger_keeps_its_operations_across_an_upgrade() {
         let owner = db.session_with_claim(&Guard::load(&stored, "import-db").claim("2@web-b")).await;
         for is_renewed in [false, true] {
             if is_renewed {
-                stored.as_owner(&db, &renewed).await;
+                run_as_owner(&db, &renewed).await;
             }
             let reader = Reader::connect(&access, location.clone()).await.unwrap();
             let (mut all, _) = reader.operations(Operations::All).await.unwrap();
@@ -464,7 +465,7 @@ union select format('trigger %s on %s', tgname, tgrelid::regclass) from pg_trigg
 #[tokio::test]
 async fn no_sql_name_is_removed() {
     for stored in versions() {
-        let db = stored.database(&[]).await;
+        let db = stored_database::load(&stored, &[]).await;
         let before = texts(&db.admin, NAMES).await;
         db.admin
             .batch_execute("drop schema fencedlock cascade; drop table charges, charges_settlements cascade")
@@ -481,7 +482,7 @@ async fn no_sql_name_is_removed() {
         for name in ["import-db", "report-db", "stock-db"] {
             Guard::load(&stored, name)
                 .backend(&db, "operator")
-                .examine(&ExamineRequest::default())
+                .examine_now(&ExamineRequest::default())
                 .await
                 .unwrap();
         }

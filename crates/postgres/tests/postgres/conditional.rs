@@ -1,15 +1,18 @@
 //! The application's own conditional update: correct statements are proven unmodified, and each defect is
 //! reported by name.
 
-use crate::support::{Db, Server, is_proven, sqlstate, text};
-use fencedlock::{
+use fencedlock_core::{
     api::{LimitName, PostgresBoundary, WritesPerEpoch},
-    boundary::{
-        Backend, ExamineRequest, Owner,
-        postgres::{BoundaryRef, Conditional, ConnectionSource},
-        proof::{Examination, Outcome, Probe, ProbeFailure, conclude},
-    },
     epoch::{Epoch, Holder},
+};
+use fencedlock_postgres::{BoundaryRef, Conditional};
+use fencedlock_store::{
+    ConnectionSource, ExamineRequest, Owner,
+    proof::{Bypass, Examination, Outcome, Probe, ProbeFailure, conclude},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, POLL_PERIOD, Server, is_proven, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -82,7 +85,7 @@ impl App {
         let access = ConnectionSource::Given { url: self.db.url(&self.db.operator), authorities: None };
         let id = BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
         let update = spec.conditional_update.clone().unwrap();
-        Conditional::new(access, id, spec, update, writes).with_poll_period(crate::support::POLL_PERIOD)
+        Conditional::new(access, id, spec, update, writes).with_poll_period(POLL_PERIOD)
     }
 
     pub fn boundary(&self, statement: &str, writes: WritesPerEpoch) -> Conditional {
@@ -90,7 +93,7 @@ impl App {
     }
 
     async fn examine(&self, statement: &str, writes: WritesPerEpoch) -> Examination {
-        self.boundary(statement, writes).examine(&ExamineRequest::default()).await.unwrap()
+        self.boundary(statement, writes).examine_now(&ExamineRequest::default()).await.unwrap()
     }
 
     async fn real_row(&self) -> String {
@@ -115,7 +118,7 @@ fn failures(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
 /// The limits that the verdict names.
 fn limits(examined: &Examination) -> Vec<LimitName> {
     let mut names: Vec<_> = examined.limits.iter().map(|limit| limit.name).collect();
-    let outcomes = fencedlock::boundary::proof::outcomes(examined);
+    let outcomes = fencedlock_store::proof::outcomes(examined);
     names.extend(outcomes.into_iter().filter_map(|(_, _, limit)| limit));
     names.sort_unstable();
     names.dedup();
@@ -171,12 +174,12 @@ async fn a_proof_can_be_repeated_and_costs_no_row() {
     let app = App::with_holder().await;
     let boundary = app.boundary(HELD, WritesPerEpoch::Many);
     for _ in 0..2 {
-        let examined = boundary.examine(&ExamineRequest::default()).await.unwrap();
+        let examined = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
         assert!(is_proven(&examined), "{examined:?}");
     }
     let both = futures::future::join(
-        boundary.examine(&ExamineRequest::default()),
-        boundary.examine(&ExamineRequest::default()),
+        boundary.examine_now(&ExamineRequest::default()),
+        boundary.examine_now(&ExamineRequest::default()),
     )
     .await;
     assert!(is_proven(&both.0.unwrap()) && is_proven(&both.1.unwrap()), "two replicas take turns");
@@ -345,17 +348,17 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
         (ONCE.replace("id = $1", "nothing = $1"), "nothing"),
         (ONCE.replace("last_fence < $3", "last_fence < $3 and $5"), "$5"),
     ] {
-        let message = match app.boundary(&sql, WritesPerEpoch::Once).examine(&ExamineRequest::default()).await
-        {
-            Ok(examined) => {
-                assert!(
-                    !is_proven(&examined) && failures_or_none(&examined).is_empty(),
-                    "{sql}: {examined:?}"
-                );
-                examined.unfinished.unwrap_or_else(|| panic!("{sql}: {:?}", examined.answers))
-            }
-            Err(error) => error.to_string(),
-        };
+        let message =
+            match app.boundary(&sql, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await {
+                Ok(examined) => {
+                    assert!(
+                        !is_proven(&examined) && failures_or_none(&examined).is_empty(),
+                        "{sql}: {examined:?}"
+                    );
+                    examined.unfinished.unwrap_or_else(|| panic!("{sql}: {:?}", examined.answers))
+                }
+                Err(error) => error.to_string(),
+            };
         assert!(message.contains(expected) && message.contains(statement), "{sql}: {message}");
         assert_eq!(text(&app.db.admin, "select count(*) from log").await, "0", "{sql}");
         assert_eq!(
@@ -384,7 +387,7 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
     let mut spec = app.spec(&ONCE.replace("report", "pairs"));
     spec["tables"][0]["name"] = "pairs".into();
     let examined =
-        app.declared(spec, WritesPerEpoch::Once).examine(&ExamineRequest::default()).await.unwrap();
+        app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(!is_proven(&examined));
     let detail = examined.unfinished.unwrap();
     assert!(detail.contains("unique index"), "{detail}");
@@ -420,15 +423,15 @@ async fn a_wrong_declaration_is_named_by_its_field() {
     for (change, at, expected) in changes {
         let mut spec = app.spec(ONCE);
         change(&mut spec);
-        let message = match app.declared(spec, WritesPerEpoch::Once).examine(&ExamineRequest::default()).await
-        {
-            Ok(examined) => {
-                assert!(!is_proven(&examined), "{expected}");
-                let (evidence, _) = conclude(&examined, None, Some(1), Timestamp::now());
-                evidence.unfinished.or(evidence.inconclusive).unwrap()
-            }
-            Err(error) => error.to_string(),
-        };
+        let message =
+            match app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await {
+                Ok(examined) => {
+                    assert!(!is_proven(&examined), "{expected}");
+                    let (evidence, _) = conclude(&examined, None, Some(1), Timestamp::now());
+                    evidence.unfinished.or_else(|| Some(evidence.inconclusive?.message)).unwrap()
+                }
+                Err(error) => error.to_string(),
+            };
         assert!(
             message.contains(expected) && (at.is_empty() || message.contains(&format!("{field}{at}"))),
             "{expected}: {message}"
@@ -436,7 +439,7 @@ async fn a_wrong_declaration_is_named_by_its_field() {
     }
     let owner =
         Owner { epoch: Epoch::new(7).unwrap(), holder: Some(Holder::new("a").unwrap()), pod_uid: None };
-    let refused = app.boundary(ONCE, WritesPerEpoch::Once).activate(&owner).await.unwrap_err();
+    let refused = app.boundary(ONCE, WritesPerEpoch::Once).activate_now(&owner).await.unwrap_err();
     assert!(refused.to_string().contains("AfterAcceptance"), "{refused}");
 }
 
@@ -538,7 +541,7 @@ async fn every_other_write_path_is_named() {
         assert!(before.bypasses.is_empty() && is_proven(&before), "{sql}: {:?}", before.bypasses);
         app.db.admin.batch_execute(&named(sql)).await.unwrap();
         let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-        let is_expected = |bypass: &fencedlock::boundary::proof::Bypass| {
+        let is_expected = |bypass: &Bypass| {
             bypass.by_writer == by_writer && words.iter().all(|word| bypass.text.contains(&named(word)))
         };
         assert!(found.bypasses.iter().any(is_expected), "{sql}: {:?}", found.bypasses);
@@ -654,7 +657,7 @@ async fn ordinary_tables_are_proven() {
         let mut spec = app.spec(ONCE);
         change(&mut spec);
         let examined =
-            app.declared(spec, WritesPerEpoch::Once).examine(&ExamineRequest::default()).await.unwrap();
+            app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await.unwrap();
         assert!(is_proven(&examined), "{sql}: {examined:?}");
     }
     let app = App::with_holder().await;
@@ -758,7 +761,7 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
     };
     let examine = async |statement: &str| {
         app.declared(without(statement), WritesPerEpoch::Once)
-            .examine(&ExamineRequest::default())
+            .examine_now(&ExamineRequest::default())
             .await
             .unwrap()
     };

@@ -1,10 +1,8 @@
 //! Negative controls for the proof: each injected guard defect is detected by the corresponding probe.
 
-use crate::support::{Db, activate, examine};
-use fencedlock::{
-    api::GuardMode,
-    boundary::proof::{Outcome, Probe, ProbeFailure, conclude},
-};
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::proof::{Outcome, Probe, ProbeFailure, conclude};
+use fencedlock_test_servers::postgres::{Db, activate, examine};
 use k8s_openapi::jiff::Timestamp;
 
 pub const TAKE_LOCK: &str = "lock table only @schema@.@fence@ in row share mode;";

@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
-use crate::{
-    clients::python,
-    support::{Db, activate, text},
-};
+use fencedlock_core::api::GuardMode;
+use fencedlock_test_servers::postgres::{Db, activate, text};
+use fencedlock_testkit::repository;
+
+use crate::clients::python;
 
 /// Returns the page's first code block in `language` that contains `words`.
 pub fn block<'a>(page: &'a str, language: &str, words: &str) -> &'a str {
@@ -26,10 +27,10 @@ async fn the_write_of_the_python_worker_is_fenced() {
         .unwrap();
     let mut spec = db.spec();
     spec["tables"][0]["name"] = "receipts".into();
-    let boundary = db.declared(spec, fencedlock::api::GuardMode::Enforce, 1);
+    let boundary = db.declared(spec, GuardMode::Enforce, 1);
     activate(&boundary, 7, "worker_1").await;
-    let page = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/write-a-client.md"));
-    let snippet = block(page, "python", "fencedlock.claim");
+    let page = std::fs::read_to_string(repository().join("docs/write-a-client.md")).unwrap();
+    let snippet = block(&page, "python", "fencedlock.claim");
     let write = |epoch: u32, item: u32| {
         let program = format!(
             "import os, psycopg\nNAMESPACE, LOCK, ID = 'team', 'writer', 'worker_1'\n{snippet}\n\

@@ -3,13 +3,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use crate::support::{Db, Server};
-use fencedlock::{
-    api::{GuardMode, PostgresBoundary},
-    boundary::{
-        Backend, BackendError, ExamineRequest,
-        postgres::{BoundaryRef, ConnectionSource, Postgres},
-    },
+use fencedlock_core::api::{GuardMode, PostgresBoundary};
+use fencedlock_postgres::{BoundaryRef, Postgres};
+use fencedlock_store::{Backend, ConnectionSource, ExamineRequest, StoreError};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, texts},
 };
 use serde_json::{Value, json};
 
@@ -20,9 +19,9 @@ fn boundary(url: &str, authorities: Option<Vec<u8>>, spec: Value) -> Postgres {
     Postgres::new(access, id, spec, GuardMode::Enforce, Arc::default())
 }
 
-async fn error(url: &str, spec: Value) -> BackendError {
-    match boundary(url, None, spec).examine(&ExamineRequest::default()).await {
-        Ok(examined) => BackendError::Refused(examined.unfinished.expect("the examination is unfinished")),
+async fn error(url: &str, spec: Value) -> StoreError {
+    match boundary(url, None, spec).examine_now(&ExamineRequest::default()).await {
+        Ok(examined) => StoreError::refused(examined.unfinished.expect("the examination is unfinished")),
         Err(error) => error,
     }
 }
@@ -137,7 +136,6 @@ async fn tls_follows_the_urls_sslmode() {
         assert!(refused.contains("certificate"), "{mode}: {refused}");
     }
     let modes: BTreeSet<_> =
-        crate::support::texts(&db.admin, "select ssl::text from pg_stat_ssl where pid = pg_backend_pid()")
-            .await;
+        texts(&db.admin, "select ssl::text from pg_stat_ssl where pid = pg_backend_pid()").await;
     assert_eq!(modes, ["false".to_owned()].into(), "the server also accepts connections without TLS");
 }

@@ -9,19 +9,18 @@ use std::{
     time::Duration,
 };
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Activation, Backend, ExamineRequest, Urgency, postgres::Postgres},
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{Activation, Backend, ExamineRequest, Urgency};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
 };
+use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::future::join_all;
 use tokio::task::JoinSet;
 
-use crate::{
-    changes::Follower,
-    common::{TIMEOUT, eventually, proxy::Proxy},
-    defects::TAKE_LOCK,
-    support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
-};
+use crate::{changes::Follower, defects::TAKE_LOCK};
 
 const WRITE: &str = "update t set v = v";
 const ADVISORY_LOCKS: &str = "select count(*) from pg_locks where locktype = 'advisory' and database = (select oid from pg_database where datname = current_database())";
@@ -54,7 +53,7 @@ async fn activate_all(fleet: &[Postgres], epoch: u64) {
 
 /// The start of the names of a boundary's objects.
 fn base(n: usize) -> String {
-    fencedlock::boundary::postgres::trigger("team", &format!("b{n}"), "").replacen('_', ".", 1)
+    fencedlock_postgres::trigger("team", &format!("b{n}"), "").replacen('_', ".", 1)
 }
 
 async fn sessions_so_far(db: &Db) -> u32 {
@@ -184,7 +183,7 @@ async fn a_promotion_during_a_proof_fails_no_probe() {
     let blocker = db.session("postgres").await;
     blocker.batch_execute("begin; lock table t").await.unwrap();
     let request = ExamineRequest::default();
-    let (split, ()) = tokio::join!(boundary.examine(&request), async {
+    let (split, ()) = tokio::join!(boundary.examine_now(&request), async {
         until(&db.admin, ADVISORY_LOCKS, "1").await;
         proxy.redirect(local(port));
         blocker.batch_execute("rollback").await.unwrap();
@@ -210,7 +209,7 @@ async fn activations_proofs_and_checks_follow_a_promotion_while_the_former_prima
     let kept = connect(&on(proxy.address.port(), &db.operator)).await;
     assert_eq!(activate(&boundary, 2, "b").await, Activation::Activated);
     proxy.redirect(local(port));
-    let function = fencedlock::boundary::postgres::trigger("team", "db", "").replacen('_', ".", 1);
+    let function = fencedlock_postgres::trigger("team", "db", "").replacen('_', ".", 1);
     assert_eq!(text(&kept, "select pg_is_in_recovery()").await, "f");
     assert_eq!(text(&kept, &format!("select {function}_activate(3, 'c')")).await, "activated");
     assert_eq!(sqlstate(&former_owner, WRITE).await, "ok");
@@ -327,7 +326,7 @@ async fn the_checks_leave_a_first_installation_to_the_queued_examinations_but_mi
     let (boundary, request) = (db.boundary(GuardMode::Enforce), ExamineRequest::default());
     let (changes, polls) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let (on_change, on_poll) = (Arc::clone(&changes), Arc::clone(&polls));
-    let follow = boundary.follow_with_polls(
+    let follow = boundary.follow(
         Arc::new(move |_| _ = on_change.fetch_add(1, Ordering::SeqCst)),
         Arc::new(move |_| _ = on_poll.fetch_add(1, Ordering::SeqCst)),
     );
@@ -339,7 +338,7 @@ async fn the_checks_leave_a_first_installation_to_the_queued_examinations_but_mi
         changes.load(Ordering::SeqCst)
     };
     assert_eq!(changes_after_a_check().await, 1, "the first check");
-    let queue = || boundary.queue_report(&request, Urgency::Urgent);
+    let queue = || boundary.examine(&request, Urgency::Urgent);
     let mut running = join_all([queue(), queue(), queue()]).await;
     let mut waiting = queue();
     assert!(futures::poll!(&mut waiting).is_pending());

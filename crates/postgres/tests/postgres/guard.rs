@@ -1,13 +1,16 @@
 //! Tests the guard with each kind of statement and claim, and checks its proof.
 
-use crate::support::{Db, activate, claim, examine, sqlstate, text};
-use fencedlock::{
+use fencedlock_core::{
     api::{Contract, GuardMode},
-    boundary::{
-        Activation, Backend, ExamineRequest, Owner,
-        proof::{Outcome, Probe, conclude},
-    },
     epoch::{Epoch, Holder},
+};
+use fencedlock_store::{
+    Activation, ExamineRequest, Owner,
+    proof::{Outcome, Probe, conclude},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, activate, claim, examine, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
@@ -415,7 +418,7 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     // ended.
     stale.batch_execute("begin; update t set v = 'stale' where id = 1").await.unwrap();
     let enforcing = db.declared(db.spec(), GuardMode::Enforce, 2);
-    let error = enforcing.examine(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let error = enforcing.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
     let blocker = format!("role {} (process ", db.writer);
     assert!(
         error.contains("cannot install the guard")
@@ -426,7 +429,7 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     // No owner is activated while the installed guard only observes.
     let next =
         Owner { epoch: Epoch::new(8).unwrap(), holder: Some(Holder::new("b").unwrap()), pod_uid: None };
-    let error = enforcing.activate(&next).await.unwrap_err().to_string();
+    let error = enforcing.activate_now(&next).await.unwrap_err().to_string();
     assert!(error.contains("cannot install the guard"), "{error}");
     stale.batch_execute("commit").await.unwrap();
     let proven = examine(&enforcing).await;

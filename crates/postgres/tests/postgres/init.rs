@@ -3,10 +3,10 @@
 
 use std::{fs, process::Command};
 
-use fencedlock::{api::GuardMode, boundary::Backend};
+use fencedlock_core::api::GuardMode;
+use fencedlock_test_servers::{BackendExt, postgres::*};
+use fencedlock_testkit::{program, repository};
 use serde_json::{Value, json};
-
-use crate::support::*;
 
 /// The boundary's `spec.postgres`, roles.sql, and the checklist.
 type Generated = (Value, String, String);
@@ -17,7 +17,7 @@ fn init(url: Option<&str>, flags: &str) -> Result<Generated, String> {
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": {"template": {"spec": pod}}});
     fs::write(directory.path().join("job.json"), job.to_string()).unwrap();
     fs::write(directory.path().join("job.py"), "with redis.lock('bill'): pass\n").unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+    let mut command = Command::new(program());
     command.args("init job/a -f job.json -o . --class CorrectnessCritical --purpose p".split(' '));
     command.args((!flags.contains("--source")).then_some("--image=i"));
     command.env_remove("FENCEDLOCK_DATABASE_URL").envs(url.map(|url| ("FENCEDLOCK_DATABASE_URL", url)));
@@ -114,7 +114,7 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     let boundary = db.declared(spec, GuardMode::Enforce, 2);
     let fix = "GRANT USAGE, CREATE ON SCHEMA app TO op_tables; ALTER TABLE app.refunds OWNER TO op_tables; \
         REVOKE CREATE ON SCHEMA app FROM op_tables";
-    let report = format!("{:?}", boundary.examine(&Default::default()).await);
+    let report = format!("{:?}", boundary.examine_now(&Default::default()).await);
     assert!(report.contains(fix), "{report}");
     db.admin.batch_execute(fix).await.unwrap();
     let examined = examine(&boundary).await;
@@ -123,7 +123,7 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
 
 /// The statements of the manual that drop the roles, with this test's names.
 fn sql_for_leaving() -> String {
-    let page = include_str!("../../docs/leave.md");
+    let page = fs::read_to_string(repository().join("docs/leave.md")).unwrap();
     let block = page.split_once("```sql\n").unwrap().1.split_once("```").unwrap().0;
     let names = [("fencedlock", "op"), ("dbadmin", "master"), ("ledger", "shop"), ("public", "app")];
     names.iter().fold(block.to_owned(), |text, (theirs, ours)| text.replace(theirs, ours))

@@ -3,19 +3,16 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{
-        Activation, Backend, ExamineError, ExamineRequest, Owner,
-        postgres::{BoundaryRef, ConnectionSource, Postgres, script},
-    },
-    epoch::Epoch,
+use fencedlock_core::{api::GuardMode, epoch::Epoch};
+use fencedlock_postgres::{BoundaryRef, Postgres, script};
+use fencedlock_store::{Activation, ConnectionSource, ExamineError, ExamineRequest, Owner};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
 };
 use postgres_protocol::escape::escape_identifier;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use serde_json::{Value, json};
-
-use crate::support::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until};
 
 const BOUNDARY: BoundaryRef<'_> =
     BoundaryRef { namespace: "team", boundary: "db", lock: "writer", uid: "uid", generation: 1 };
@@ -68,7 +65,7 @@ async fn a_blocked_installation_lets_other_writers_through() {
             if is_manual {
                 apply_script(&db, &spec, GuardMode::Observe).await;
             }
-            while let Err(error) = boundary.examine(&ExamineRequest::default()).await {
+            while let Err(error) = boundary.examine_now(&ExamineRequest::default()).await {
                 assert!(error.to_string().contains("open transactions"), "{error}");
             }
         };
@@ -110,7 +107,7 @@ async fn a_blocked_installation_cancels_no_autovacuum() {
     let open = db.session(&db.writer).await;
     open.batch_execute("begin; update t set v = v where id = 1").await.unwrap();
     let boundary = db.boundary(GuardMode::Enforce);
-    let error = boundary.examine(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let error = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
     assert!(error.contains(&db.writer), "{error}");
     assert_eq!(text(&db.admin, vacuum).await, worker);
 
@@ -209,7 +206,7 @@ async fn a_manual_guard_that_observes_admits_no_owner_under_enforce() {
         script(BOUNDARY, &serde_json::from_value(db.spec()).unwrap(), GuardMode::Observe, &db.operator);
     db.admin.batch_execute(&printed).await.unwrap();
     let next_version = db.boundary(GuardMode::Enforce).with_defect("begin\n", "begin\n\n");
-    let error = next_version.activate(&Owner::nobody(Epoch::new(1).unwrap())).await.unwrap_err();
+    let error = next_version.activate_now(&Owner::nobody(Epoch::new(1).unwrap())).await.unwrap_err();
     assert!(error.to_string().contains("fencedlock guard print"), "{error}");
 }
 
@@ -234,8 +231,10 @@ async fn a_guard_works_after_another_role_upgraded_it() {
         } else {
             boundary = boundary.with_defect("begin\n", "begin\n\n");
         }
-        let examined =
-            boundary.examine(&ExamineRequest { repair: true, ..ExamineRequest::default() }).await.unwrap();
+        let examined = boundary
+            .examine_now(&ExamineRequest { repair: true, ..ExamineRequest::default() })
+            .await
+            .unwrap();
         assert!(is_proven(&examined), "{examined:?}");
         activate(&boundary, 1, "a").await;
         assert_eq!(sqlstate(&db.session_with_claim(&claim(1, "a")).await, "delete from t").await, "ok");

@@ -1,12 +1,11 @@
 //! Mode Observe names the logins that mode Enforce then refuses, before they have written.
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Backend, ExamineRequest, RefusedLogins},
-};
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::{ExamineRequest, RefusedLogins};
+use fencedlock_test_servers::{BackendExt, postgres::*};
 use serde_json::{Value, json};
 
-use crate::{changes::Follower, support::*};
+use crate::changes::Follower;
 
 const INSERT: &str = "insert into t select floor(random() * 1e9)";
 

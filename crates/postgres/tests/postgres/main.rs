@@ -15,8 +15,6 @@ mod activation;
 mod bypass;
 mod changes;
 mod clients;
-#[path = "../support/mod.rs"]
-mod common;
 mod compat;
 mod conditional;
 mod defects;
@@ -38,7 +36,6 @@ mod replication;
 mod server_log;
 mod servers;
 mod shared;
-mod support;
 mod takes;
 mod tools;
 mod writers;

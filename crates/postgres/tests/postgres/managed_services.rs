@@ -1,8 +1,10 @@
 //! Managed services and extensions, imitated with their roles, settings and functions (docs/managed-databases.md).
 
-use fencedlock::{
-    api::{GuardMode, LimitName, WritesPerEpoch},
-    boundary::{Backend, ExamineRequest, Report},
+use fencedlock_core::api::{GuardMode, LimitName, WritesPerEpoch};
+use fencedlock_store::{Backend, ExamineRequest, Report};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, is_proven, sqlstate},
 };
 use serde_json::json;
 use tokio::{
@@ -13,7 +15,6 @@ use tokio::{
 use crate::{
     conditional::{App, HELD},
     shared::world::{World, limits},
-    support::{Db, Server, activate, claim, is_proven, sqlstate},
 };
 
 /// Roles belong to the whole server, so the services take turns on one.
@@ -189,6 +190,6 @@ async fn an_event_trigger_that_breaks_the_installation_or_the_probes_is_named() 
     let mut spec = app.spec(HELD);
     spec["conditionalUpdate"].as_object_mut().unwrap().remove("canaryKey");
     let examined =
-        app.declared(spec, WritesPerEpoch::Many).examine(&ExamineRequest::default()).await.unwrap();
+        app.declared(spec, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(examined.unfinished.as_ref().is_some_and(|cause| cause.contains(HINT)), "{examined:#?}");
 }

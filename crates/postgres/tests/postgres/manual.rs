@@ -5,17 +5,16 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::support::{Db, activate, claim, connect, examine, sqlstate};
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Activation, proof::conclude},
-};
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::{Activation, proof::conclude};
+use fencedlock_test_servers::postgres::{Db, activate, claim, connect, examine, sqlstate};
+use fencedlock_testkit::program;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
 /// Runs the `fencedlock` binary and returns its exit code and output.
 pub fn fencedlock(args: &[&str], input: &str, url: Option<&str>) -> (i32, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_fencedlock"));
+    let mut command = Command::new(program());
     command
         .args(args)
         .env_remove("FENCEDLOCK_DATABASE_URL")

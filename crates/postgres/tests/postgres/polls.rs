@@ -2,21 +2,17 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
-    api::WritesPerEpoch,
-    boundary::{Backend, BackendError},
-};
+use fencedlock_core::api::WritesPerEpoch;
+use fencedlock_store::{Backend, StoreError};
+use fencedlock_test_servers::postgres::{Db, Server};
+use fencedlock_testkit::{TIMEOUT, proxy::Proxy};
 use tokio::{sync::mpsc, task::JoinSet};
 
-use crate::{
-    common::{TIMEOUT, proxy::Proxy},
-    conditional::{App, HELD},
-    support::{Db, Server},
-};
+use crate::conditional::{App, HELD};
 
 /// The results of a boundary's polls.
 struct Polls {
-    results: mpsc::UnboundedReceiver<Result<(), BackendError>>,
+    results: mpsc::UnboundedReceiver<Result<(), StoreError>>,
     _task: JoinSet<()>,
 }
 
@@ -25,7 +21,7 @@ impl Polls {
         let (sender, results) = mpsc::unbounded_channel();
         let on_poll = Arc::new(move |result| _ = sender.send(result));
         let mut task = JoinSet::new();
-        task.spawn(boundary.follow_with_polls(Arc::new(drop), on_poll).unwrap());
+        task.spawn(boundary.follow(Arc::new(drop), on_poll).unwrap());
         Self { results, _task: task }
     }
 

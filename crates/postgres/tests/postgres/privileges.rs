@@ -2,14 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock::{api::WritesPerEpoch, boundary::Backend};
+use fencedlock_core::api::WritesPerEpoch;
+use fencedlock_test_servers::{
+    BackendExt, follower,
+    postgres::{Server, examine, is_proven, text},
+};
+use fencedlock_testkit::TIMEOUT;
 
 use crate::{
     changes::Follower,
-    common::{self, TIMEOUT},
     conditional::{App, HELD},
     shared::world::World,
-    support::{Server, examine, is_proven, text},
 };
 
 const PERIOD: Duration = Duration::from_millis(10);
@@ -136,7 +139,7 @@ async fn every_input_of_the_audit_is_followed() {
     world.admin(AROUND_A_GUARD).await;
     let version: u32 =
         world.admin("select current_setting('server_version_num')::int / 10000").await.parse().unwrap();
-    let mut follower = common::follower::Follower::new(&world.boundary().with_poll_period(PERIOD));
+    let mut follower = follower::Follower::new(&world.boundary().with_poll_period(PERIOD));
     assert!(follower.has_changed().await, "the first check");
     for (_, change, undo) in OF_A_GUARD.iter().filter(|(since, ..)| version >= *since) {
         // After these rounds, only a changed marker leads to a new snapshot.
@@ -159,7 +162,7 @@ async fn every_input_of_the_audit_is_followed() {
     let run = async |sql: &str| text(&app.db.admin, &sql.replace("APP", &app.db.writer)).await;
     run(AROUND_A_STATEMENT).await;
     let mut follower =
-        common::follower::Follower::new(&app.boundary(HELD, WritesPerEpoch::Many).with_poll_period(PERIOD));
+        follower::Follower::new(&app.boundary(HELD, WritesPerEpoch::Many).with_poll_period(PERIOD));
     assert!(follower.has_changed().await, "the first check");
     for change in OF_A_STATEMENT {
         assert!(!follower.has_changed().await, "before {change}");
@@ -200,7 +203,7 @@ async fn a_privilege_that_returns_after_an_examination_is_followed() {
     examine(&boundary).await;
     world.admin("grant trigger on t to APP").await;
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
-    let mut checks = boundary.follow(Arc::new(move |change| _ = sender.send(change))).unwrap();
+    let mut checks = boundary.follow_changes(Arc::new(move |change| _ = sender.send(change))).unwrap();
     // The checks run only while this waits.
     let mut next_change = async || {
         tokio::select! {

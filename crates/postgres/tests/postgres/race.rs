@@ -6,12 +6,10 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Activation, postgres::Postgres},
-};
-
-use crate::support::{Db, activate, claim, sqlstate, text};
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::Postgres;
+use fencedlock_store::Activation;
+use fencedlock_test_servers::postgres::{Db, activate, claim, sqlstate, text};
 
 const WRITERS: usize = 6;
 const ACTIVATIONS: u64 = 60;

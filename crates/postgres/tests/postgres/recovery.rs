@@ -3,17 +3,19 @@
 
 use std::process::Command;
 
-use crate::support::{Db, Server, activate, claim, connect, examine, sqlstate, text, until};
-use fencedlock::{
-    api::{GuardMode, LimitName},
-    boundary::{
-        Activation, Backend, ExamineRequest,
-        proof::{Proven, conclude},
-    },
+use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{
+    Activation, Backend, ExamineRequest,
+    proof::{Proven, conclude},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, activate, claim, connect, examine, sqlstate, text, until},
 };
 use k8s_openapi::jiff::Timestamp;
 
-async fn proven(boundary: &fencedlock::boundary::postgres::Postgres) -> Proven {
+async fn proven(boundary: &Postgres) -> Proven {
     conclude(&examine(boundary).await, None, Some(1), Timestamp::now()).1.expect("the boundary is proven")
 }
 
@@ -44,7 +46,7 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
     assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
-async fn proven_but_not_durable(boundary: &fencedlock::boundary::postgres::Postgres) -> Proven {
+async fn proven_but_not_durable(boundary: &Postgres) -> Proven {
     let examined = examine(boundary).await;
     assert!(examined.not_durable.is_some());
     conclude(&examined, None, Some(1), Timestamp::now()).1.unwrap()
@@ -109,7 +111,7 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
         ..db
     };
     let on_standby = to_standby.boundary(GuardMode::Enforce);
-    let refused = on_standby.examine(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let refused = on_standby.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
     assert!(refused.contains("standby") && refused.contains("primary"), "{refused}");
     to_standby.admin.batch_execute("alter system set primary_conninfo = ''").await.unwrap();
     to_standby.admin.batch_execute("select pg_reload_conf()").await.unwrap();
@@ -198,7 +200,7 @@ async fn an_activation_counts_when_the_synchronous_standby_has_it() {
     let ((), cancelled) = futures::join!(assert_blocked(4, "c"), cancelled);
     assert_eq!(cancelled, "t");
     is_visible(4).await;
-    let unproven = boundary.examine(&ExamineRequest::default()).await.unwrap_err().to_string();
+    let unproven = boundary.examine_now(&ExamineRequest::default()).await.unwrap_err().to_string();
     assert!(unproven.contains("synchronous standby"), "{unproven}");
 
     follow(&conninfo).await;
@@ -238,7 +240,7 @@ async fn a_restored_dump_voids_the_proof() {
     assert_eq!(found.fence.unwrap().epoch.get(), 7);
     // The guard is intact after the repair, whether or not `pg_restore` preserved `ENABLE ALWAYS`.
     let repaired = boundary
-        .examine(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
+        .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
         .await
         .unwrap();
     assert!(conclude(&repaired, None, Some(1), Timestamp::now()).1.is_some(), "{:?}", repaired.guard_altered);
@@ -258,10 +260,10 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
     // An operator that knows the guard was installed reports it as missing, and repairs it in the next
     // examination.
     let known =
-        boundary.examine(&ExamineRequest { is_known: true, ..ExamineRequest::default() }).await.unwrap();
+        boundary.examine_now(&ExamineRequest { is_known: true, ..ExamineRequest::default() }).await.unwrap();
     assert!(known.guard_altered.is_some_and(|text| text.contains("is missing from this database")));
     let found = boundary
-        .examine(&ExamineRequest { is_known: true, repair: true, ..ExamineRequest::default() })
+        .examine_now(&ExamineRequest { is_known: true, repair: true, ..ExamineRequest::default() })
         .await
         .unwrap();
     assert!(before.void(Some(1), &found.guard, &found.server).is_some());

@@ -5,12 +5,13 @@ use std::{
     time::Instant,
 };
 
-use fencedlock::api::GuardMode;
-
-use crate::{
-    changes::Follower,
-    support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::Backend;
+use fencedlock_test_servers::postgres::{
+    Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until,
 };
+
+use crate::changes::Follower;
 
 const STREAMING: &str = "select count(*) from pg_stat_replication where state = 'streaming'";
 
@@ -60,10 +61,7 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     until(&db.admin, STREAMING, "2").await;
     let since = Instant::now();
     assert_eq!(limits().await, Vec::<String>::new(), "these clients cannot be promoted");
-    assert_eq!(
-        fencedlock_store::Backend::replication_after(&boundary, since)[0].1.standbys,
-        Vec::<String>::new()
-    );
+    assert_eq!(boundary.replication_after(since)[0].1.standbys, Vec::<String>::new());
     consumer.kill().unwrap();
     consumer.wait().unwrap();
     // A base backup streams WAL in a separate process.
@@ -158,7 +156,7 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     replicate("", "async").await;
     follower.expect_change("the asynchronous standby").await;
     // The poll's own reading counts, in case the standby is gone before the examination starts.
-    let (_, polled) = fencedlock_store::Backend::replication_after(&boundary, since).pop().unwrap();
+    let (_, polled) = boundary.replication_after(since).pop().unwrap();
     assert!(polled.is_at_risk && polled.standbys == ["walreceiver"], "{polled:?}");
     assert!(examine(&boundary).await.limits[0].detail.contains("is asynchronous"));
 }

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use fencedlock::{
-    api::{GuardMode, WritesPerEpoch},
-    boundary::{Backend, ExamineRequest, postgres::Postgres},
+use fencedlock_core::api::{GuardMode, WritesPerEpoch};
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{Backend, ExamineRequest};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, claim, examine, is_proven, sqlstate, until},
 };
 
-use crate::{
-    conditional::{App, HELD},
-    support::{Db, Server, claim, examine, is_proven, sqlstate, until},
-};
+use crate::conditional::{App, HELD};
 
 /// Returns the log lines from byte offset `from`, without checkpoint messages.
 fn log_lines(log: &Path, from: usize) -> Vec<String> {
@@ -51,7 +51,7 @@ async fn ten_proofs_leave_nothing_in_the_servers_log() {
     let from = std::fs::read(&log).unwrap().len();
     for _ in 0..10 {
         for boundary in [&managed as &dyn Backend, &conditional] {
-            let examined = boundary.examine(&ExamineRequest::default()).await.unwrap();
+            let examined = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
             assert!(is_proven(&examined), "{examined:?}");
         }
     }

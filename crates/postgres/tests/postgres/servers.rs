@@ -12,15 +12,16 @@ use std::{
     },
 };
 
-use crate::support::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until};
-use fencedlock::{
-    api::{GuardMode, LimitName},
-    boundary::{
-        Activation,
-        postgres::{ConnectionSource, remove},
-        proof::{Examination, Outcome, Probe},
-    },
+use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_postgres::remove;
+use fencedlock_store::{
+    Activation, ConnectionSource,
+    proof::{Examination, Outcome, Probe},
 };
+use fencedlock_test_servers::postgres::{
+    Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until,
+};
+use fencedlock_testkit::repository;
 use serde_json::{Value, json};
 use tokio_postgres::Client;
 
@@ -237,7 +238,7 @@ impl Installation {
 
     /// Runs step 1 of docs/postgres.md.
     async fn set_up(&self) {
-        let page = include_str!("../../docs/postgres.md");
+        let page = std::fs::read_to_string(repository().join("docs/postgres.md")).unwrap();
         let (_, step) = page.split_once("**1. ").expect("step 1");
         let (_, sql) = step.split_once("```sql\n").expect("its SQL");
         let (sql, _) = sql.split_once("```").unwrap();

@@ -1,22 +1,25 @@
 //! Owners of a lock outside Kubernetes take the fence with their lock service's fencing token. Tests which
 //! takes succeed, and which defect each rule prevents.
 
-use crate::support::{Db, activate, claim, is_proven, sqlstate, text, until};
-use fencedlock::{
+use fencedlock_core::{
     api::GuardMode,
-    boundary::{
-        Activation, Backend, ExamineRequest, Fence, MovedBy,
-        postgres::Postgres,
-        proof::{Examination, Outcome, Probe, ProbeFailure},
-    },
     epoch::{Epoch, Holder},
+};
+use fencedlock_postgres::{Postgres, remove};
+use fencedlock_store::{
+    Activation, ConnectionSource, ExamineRequest, Fence, MovedBy,
+    proof::{Examination, Outcome, Probe, ProbeFailure},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, activate, claim, is_proven, sqlstate, text, until},
 };
 use tokio_postgres::Client;
 
 /// Examines the boundary as the operator does for a lock outside Kubernetes.
 async fn examine_external(boundary: &Postgres, floor: u64) -> Examination {
     boundary
-        .examine(&ExamineRequest {
+        .examine_now(&ExamineRequest {
             moved_by: MovedBy::Owners { floor, newest: None },
             ..ExamineRequest::default()
         })
@@ -395,7 +398,7 @@ async fn owners_take_the_fence_only_while_their_lock_is_outside() {
     let (db, boundary, app) = guarded("2s").await;
     take(&app, 0, "41", "a").await;
     // The lock is temporarily missing or unreadable.
-    boundary.examine(&ExamineRequest::default()).await.unwrap();
+    boundary.examine_now(&ExamineRequest::default()).await.unwrap();
     assert_eq!(take(&app, 0, "42", "b").await, claim(42, "b"));
     // A former owner's open transaction holds up neither this nor the first grant, for longer than it has to.
     let open = db.session_with_claim(&claim(42, "b")).await;
@@ -407,11 +410,8 @@ async fn owners_take_the_fence_only_while_their_lock_is_outside() {
     assert_eq!(write(&app, &claim(50, "pod-a")).await, "ok");
     assert!(is_proven(&examine_external(&boundary, 50).await));
     assert_eq!(take(&app, 50, "1", "b").await, claim(51, "b"));
-    let access = fencedlock::boundary::postgres::ConnectionSource::Given {
-        url: db.url(&db.operator),
-        authorities: None,
-    };
-    fencedlock::boundary::postgres::remove(&access, "team", "db").await.unwrap();
+    let access = ConnectionSource::Given { url: db.url(&db.operator), authorities: None };
+    remove(&access, "team", "db").await.unwrap();
     assert_eq!(
         (take(&app, 50, "1", "a").await, sqlstate(&app, "update t set v = v").await),
         (claim(51, "a"), "ok".to_owned())

@@ -1,12 +1,12 @@
 //! The guard's records of writers: the roles in use, and the counts of mode Observe.
 
-use fencedlock::{
-    api::{GuardMode, LimitName},
-    boundary::{Backend, ExamineRequest},
+use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, activate, claim, examine, sqlstate, text},
 };
 use serde_json::{Value, json};
-
-use crate::support::{Db, activate, claim, examine, sqlstate, text};
 
 /// A guarded table whose owner can log in, is exempt, and is a member of the writer role.
 async fn with_exempt_owner() -> (Db, Value) {

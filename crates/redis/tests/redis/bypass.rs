@@ -1,18 +1,15 @@
 //! The bypass audit: which users count as writers, and what happens when the audit cannot run.
 
-use fencedlock::{
-    api::{
-        GuardMode::{Enforce, Observe},
-        LimitName,
-    },
-    boundary::ExamineError,
+use fencedlock_core::api::{
+    GuardMode::{Enforce, Observe},
+    LimitName,
 };
-use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
-
-use crate::support::{
+use fencedlock_store::{Backend, ExamineError};
+use fencedlock_test_servers::redis::{
     Server, activate, boundary_with, connect, connect_as_owner, examine, is_proven, password, reply_to,
     report, wait_for_reply,
 };
+use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
 /// Replaces the user `other`. `selectors` are added in parentheses.
 async fn set_other(server: &Server, root: &str, selectors: &[&str]) -> redis::RedisResult<()> {
@@ -191,7 +188,7 @@ async fn a_replica_that_cannot_be_audited_is_a_limit() {
         examination.limits.iter().map(|limit| limit.name).collect::<Vec<_>>(),
         [LimitName::FailoverMayForget]
     );
-    let (_, reading) = fencedlock_store::Backend::replication_after(&boundary, since).pop().unwrap();
+    let (_, reading) = boundary.replication_after(since).pop().unwrap();
     assert!(reading.is_at_risk && reading.standbys == [format!("127.0.0.1:{}", replica.port)], "{reading:?}");
 }
 

@@ -3,26 +3,24 @@
 
 use std::{
     io::{BufRead, BufReader, Read},
-    path::Path,
     process::{Command, Stdio},
 };
 
-use crate::support::{Server, activate, password};
-use fencedlock::{api::GuardMode::Enforce, epoch::Epoch};
-
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+use fencedlock_core::{api::GuardMode::Enforce, epoch::Epoch};
+use fencedlock_test_servers::redis::{Server, activate, password};
+use fencedlock_testkit::repository;
 
 async fn ends_when_it_is_refused(program: &str, arguments: &[&str]) {
     let server = Server::new();
     let boundary = server.boundary(Enforce);
     activate(&boundary, 41, "a").await;
-    let clients = Path::new(ROOT).join(".cache/clients/redis");
+    let clients = repository().join(".cache/clients/redis");
     assert!(clients.exists(), "run hack/build-clients.sh (or `make test`, which does)");
     let url =
         password("a").url(&server.url("app", "unused"), "team", "ledger", Epoch::new(41).unwrap()).unwrap();
     let expand = |text: &str| {
         text.replace("{clients}", clients.to_str().unwrap())
-            .replace("{examples}", &format!("{ROOT}/examples/redis"))
+            .replace("{examples}", repository().join("examples/redis").to_str().unwrap())
     };
     let mut command = Command::new("setpriv");
     command

@@ -2,18 +2,20 @@
 
 use std::process::{Command, Stdio};
 
-use crate::common::reserve_port;
-use crate::support::{
-    Follower, Server, TIMEOUT, activate, as_owner, examine, fleet_boundary, is_proven, password,
-    wait_for_reply,
-};
-use fencedlock::{
+use fencedlock_core::{
     api::{GuardMode::Enforce, LimitName, RedisBoundary},
-    boundary::{
-        Activation, Backend, Change, postgres::ConnectionSource, redis::Redis, redis::RedisBoundaryRef,
-        redis::Template,
+    epoch::Epoch,
+};
+use fencedlock_redis::{Redis, RedisBoundaryRef, Template};
+use fencedlock_store::{Activation, Backend, Change, ConnectionSource};
+use fencedlock_test_servers::{
+    BackendExt,
+    redis::{
+        Follower, Server, activate, as_owner, connect_as_owner, examine, fleet_boundary, is_proven, password,
+        reply_to, wait_for_reply,
     },
 };
+use fencedlock_testkit::{TIMEOUT, program, repository, reserve_port};
 
 /// Starts a cluster whose first node has all slots.
 async fn cluster<const N: usize>() -> [Server; N] {
@@ -81,10 +83,8 @@ fn boundary(seed: &Server, name: &str, keys: &str) -> Redis {
 
 /// Logs in as an owner on a new connection, writes, and returns the reply.
 async fn write(server: &Server, name: &str, epoch: u64) -> String {
-    match crate::support::connect_as_owner(&server.url("x", "x"), &password(name), epoch).await {
-        Ok(mut connection) => {
-            crate::support::reply_to(&mut connection, &format!("SET {{ledger}}:x {epoch}")).await
-        }
+    match connect_as_owner(&server.url("x", "x"), &password(name), epoch).await {
+        Ok(mut connection) => reply_to(&mut connection, &format!("SET {{ledger}}:x {epoch}")).await,
         Err(error) => error.code().map_or_else(|| error.to_string(), str::to_owned),
     }
 }
@@ -149,10 +149,10 @@ async fn a_cluster_is_examined_as_a_whole() {
     assert!(examine(&guard, 8, "b").await.bypasses.iter().any(|bypass| bypass.text.contains("\"shop\"")));
 
     let error =
-        boundary(&first, "redis", "ledger:*").activate(&as_owner(7, "a")).await.unwrap_err().to_string();
+        boundary(&first, "redis", "ledger:*").activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
     assert!(error.contains("spec.redis.keys") && error.contains("{ledger}:*"), "{error}");
     let other =
-        boundary(&first, "other", "{queue}:*").activate(&as_owner(7, "a")).await.unwrap_err().to_string();
+        boundary(&first, "other", "{queue}:*").activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
     assert!(other.contains("write boundary \"redis\" of the same lock"), "{other}");
 
     second.kill();
@@ -172,7 +172,7 @@ async fn a_guard_can_be_removed() {
         let keys = server.query("KEYS fencedlock:*").await;
         assert_eq!(keys == "array([])", is_empty, "{keys}");
         assert!(server.query("ACL USERS").await.contains("fl.team.ledger.7"));
-        let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+        let output = Command::new(program())
             .args(["guard", "remove", "redis", "--namespace", "team", "--lock", "ledger", "--yes"])
             .env("FENCEDLOCK_DATABASE_URL", server.url("adm", "adm"))
             .output()
@@ -201,7 +201,9 @@ async fn owner_continues_after_a_cluster_failover() {
     assert_eq!((write(&first, "b", 42).await, write(&second, "b", 42).await), ("OK".into(), "NOPERM".into()));
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let following = tokio::spawn(
-        boundary.follow(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
+        boundary
+            .follow_changes(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default()))
+            .unwrap(),
     );
     let wait_for = async |changes: &mut tokio::sync::mpsc::UnboundedReceiver<_>, expected| {
         let received = async { while changes.recv().await.unwrap() != expected {} };
@@ -251,13 +253,10 @@ async fn redis_py_cluster_client_writes_as_the_owner() {
     let [first, second] = cluster().await;
     reshard(&first, &second).await;
     activate(&boundary(&first, "redis", "{ledger}:*"), 7, "a").await;
-    let url = password("a")
-        .url(&first.url("x", "x"), "team", "ledger", fencedlock::epoch::Epoch::new(7).unwrap())
-        .unwrap();
+    let url = password("a").url(&first.url("x", "x"), "team", "ledger", Epoch::new(7).unwrap()).unwrap();
     let script = "import os, redis; \
                   print(redis.RedisCluster.from_url(os.environ['REDIS_URL']).set('{ledger}:x', 'written'))";
-    let python =
-        std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/clients/redis/python/bin/python");
+    let python = repository().join(".cache/clients/redis/python/bin/python");
     let output = Command::new(python)
         .args(["-c", script])
         .env("REDIS_URL", url)

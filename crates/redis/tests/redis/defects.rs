@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::support::{Server, activate, as_owner, boundary_at, examine, is_proven, password};
-use fencedlock::{
-    api::GuardMode::Enforce,
-    boundary::{
-        Activation, Backend, BackendError,
-        proof::{Outcome, Probe, ProbeFailure, outcomes},
-        redis::Template,
+use fencedlock_core::api::GuardMode::Enforce;
+use fencedlock_redis::Template;
+use fencedlock_store::{
+    Activation, StoreError,
+    proof::{Outcome, Probe, ProbeFailure, outcomes},
+};
+use fencedlock_test_servers::{
+    BackendExt,
+    redis::{
+        Server, activate, as_owner, boundary_at, connect, examine, is_proven, password, reply_to, users,
     },
 };
 use tokio::{
@@ -61,11 +64,10 @@ async fn restart_restores_no_former_owner() {
             let mut server = Server::start(settings);
             if settings.is_empty() {
                 // Without a file of their own, the users are in the configuration.
-                let mut open =
-                    crate::support::connect(&format!("redis://127.0.0.1:{}", server.port)).await.unwrap();
-                for line in crate::support::users().lines().rev() {
+                let mut open = connect(&format!("redis://127.0.0.1:{}", server.port)).await.unwrap();
+                for line in users().lines().rev() {
                     let line = line.replacen("user ", "ACL SETUSER ", 1);
-                    assert_eq!(crate::support::reply_to(&mut open, &line).await, "OK");
+                    assert_eq!(reply_to(&mut open, &line).await, "OK");
                 }
             }
             let boundary = server.boundary(Enforce).with_template(Template { keeps, ..HONEST });
@@ -111,7 +113,7 @@ async fn stalling_proxy(to: u16, transaction: usize, is_stalled: Arc<Notify>, wa
     port
 }
 
-type StalledActivation = tokio::task::JoinHandle<Result<Activation, BackendError>>;
+type StalledActivation = tokio::task::JoinHandle<Result<Activation, StoreError>>;
 
 /// Starts an activation that stalls before a transaction, and returns it with the handle that resumes it.
 async fn stalled_activation(
@@ -126,7 +128,7 @@ async fn stalled_activation(
     let slow =
         boundary_at(&format!("redis://fencedlock:op@127.0.0.1:{port}"), None, ("redis", "ledger"), Enforce);
     let slow = slow.with_template(Template { watches, ..HONEST });
-    let late = tokio::spawn(async move { slow.activate(&as_owner(epoch, name)).await });
+    let late = tokio::spawn(async move { slow.activate_now(&as_owner(epoch, name)).await });
     is_stalled.notified().await;
     (late, wake)
 }
@@ -158,7 +160,7 @@ async fn failed_save_is_retried() {
     activate(&boundary, 41, "a").await;
     let [folder, moved] = ["acl", "away"].map(|name| server.dir.join(name));
     std::fs::rename(&folder, &moved).unwrap();
-    let error = boundary.activate(&as_owner(42, "")).await.unwrap_err().to_string();
+    let error = boundary.activate_now(&as_owner(42, "")).await.unwrap_err().to_string();
     assert!(error.contains("a restart could bring a former owner back"), "{error}");
     std::fs::rename(&moved, &folder).unwrap();
     assert_eq!(activate(&boundary, 42, "").await, Activation::Activated);
@@ -173,7 +175,7 @@ async fn out_of_memory_server_still_locks_out_the_former_owner() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 41, "a").await;
     assert_eq!(server.query("CONFIG SET maxmemory 1").await, "OK");
-    let error = boundary.activate(&as_owner(42, "b")).await.unwrap_err().to_string();
+    let error = boundary.activate_now(&as_owner(42, "b")).await.unwrap_err().to_string();
     assert!(error.contains("memory"), "{error}");
     assert_eq!(server.write(&password("a"), 41).await, "WRONGPASS");
     server.query("CONFIG SET maxmemory 0").await;

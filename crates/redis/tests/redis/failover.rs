@@ -1,14 +1,17 @@
 //! Failover tests. A new primary admits the owner only after its grant is activated there, and never admits a
 //! former owner.
 
-use crate::common::eventually;
-use crate::support::{
-    Server, TIMEOUT, activate, boundary_at, examine, is_proven, password, reply_to, wait_for_reply,
+use fencedlock_core::api::{GuardMode::Enforce, LimitName};
+use fencedlock_redis::Template;
+use fencedlock_store::{Activation, Backend, Change};
+use fencedlock_test_servers::{
+    BackendExt,
+    redis::{
+        Server, activate, boundary_at, connect, connect_as_owner, examine, is_proven, password, reply_to,
+        wait_for_reply,
+    },
 };
-use fencedlock::{
-    api::{GuardMode::Enforce, LimitName},
-    boundary::{Activation, Backend, Change, redis::Template},
-};
+use fencedlock_testkit::{TIMEOUT, eventually};
 
 /// A former primary that still knows a former owner is a replica now, and is promoted.
 #[tokio::test]
@@ -69,7 +72,7 @@ async fn owner_continues_after_a_sentinel_failover() {
         ("redis", "ledger"),
         Enforce,
     );
-    let mut open = crate::support::connect(&format!("redis://127.0.0.1:{}", sentinel.port)).await.unwrap();
+    let mut open = connect(&format!("redis://127.0.0.1:{}", sentinel.port)).await.unwrap();
     eventually("the Sentinel to discover the replica", async || {
         reply_to(&mut open, "SENTINEL replicas ledger").await.contains(&replica.port.to_string())
     })
@@ -85,7 +88,9 @@ async fn owner_continues_after_a_sentinel_failover() {
     wait_for_reply(&replica, "GET fencedlock:{team/ledger}", "42 ").await;
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let following = tokio::spawn(
-        boundary.follow(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default())).unwrap(),
+        boundary
+            .follow_changes(std::sync::Arc::new(move |change| sender.send(change).unwrap_or_default()))
+            .unwrap(),
     );
     primary.kill();
     let unfenced = async { while changes.recv().await.unwrap() != Change::Unfenced {} };
@@ -146,8 +151,7 @@ async fn an_owner_that_works_is_not_interrupted() {
     wait_for_reply(&primary, "SAVE", "OK").await;
     primary.restart();
     wait_for_reply(&primary, "INFO replication", "state=online").await;
-    let mut open =
-        crate::support::connect_as_owner(&primary.url("x", "x"), &password("a"), 41).await.unwrap();
+    let mut open = connect_as_owner(&primary.url("x", "x"), &password("a"), 41).await.unwrap();
     assert_eq!(reply_to(&mut open, "SET ledger:x 1").await, "OK");
     assert!(is_proven(&examine(&boundary, 41, "a").await));
     assert_eq!(reply_to(&mut open, "SET ledger:x 2").await, "OK");

@@ -2,17 +2,23 @@
 
 use std::process::Command;
 
-use crate::support::{
-    Server, TIMEOUT, activate, as_owner, boundary_at, connect_as_owner, examine, is_proven, password,
-    reply_to,
+use fencedlock_core::{
+    api::{
+        GuardMode::{Enforce, Observe},
+        LimitName, RedisBoundary,
+    },
+    epoch::Holder,
 };
-use fencedlock::{
-    api::{GuardMode::Enforce, GuardMode::Observe, LimitName, RedisBoundary},
-    boundary::{
-        Activation, Backend, ExamineRequest, postgres::ConnectionSource, redis::Redis,
-        redis::RedisBoundaryRef,
+use fencedlock_redis::{Redis, RedisBoundaryRef};
+use fencedlock_store::{Activation, Backend, ConnectionSource, ExamineRequest, Owner};
+use fencedlock_test_servers::{
+    BackendExt,
+    redis::{
+        Server, activate, as_owner, boundary_at, connect, connect_as_owner, examine, is_proven, password,
+        reply_to,
     },
 };
+use fencedlock_testkit::{TIMEOUT, program};
 
 /// Only the owner can write, even if former owners keep their connections. A revocation refuses the owner
 /// too.
@@ -125,7 +131,7 @@ async fn altered_users_are_reported_and_repaired() {
             owner: Some(as_owner(7, "a")),
             ..ExamineRequest::default()
         };
-        let examination = boundary.examine(&request).await.unwrap();
+        let examination = boundary.examine_now(&request).await.unwrap();
         assert!(is_proven(&examination), "{change}: {examination:#?}");
         assert_eq!(server.write(&password("a"), 7).await, "OK");
     }
@@ -155,10 +161,9 @@ async fn observe_mode_refuses_no_writer() {
         "{examination:?}"
     );
     // An owner without a password hash continues under its existing login.
-    let unprepared =
-        fencedlock::boundary::Owner { holder: fencedlock::epoch::Holder::new("pod").ok(), ..as_owner(9, "") };
-    assert_eq!(boundary.activate(&unprepared).await.unwrap(), Activation::Activated);
-    let error = server.boundary(Enforce).activate(&unprepared).await.unwrap_err();
+    let unprepared = Owner { holder: Holder::new("pod").ok(), ..as_owner(9, "") };
+    assert_eq!(boundary.activate_now(&unprepared).await.unwrap(), Activation::Activated);
+    let error = server.boundary(Enforce).activate_now(&unprepared).await.unwrap_err();
     assert!(error.to_string().contains("has no password hash"), "{error}");
 
     activate(&boundary, 10, "b").await;
@@ -200,7 +205,7 @@ async fn conflicting_boundaries_are_reported() {
     let boundary = server.boundary(Enforce);
     activate(&boundary, 7, "a").await;
     let second = server.named_boundary("second", "ledger", Enforce);
-    let error = second.activate(&as_owner(7, "a")).await.unwrap_err();
+    let error = second.activate_now(&as_owner(7, "a")).await.unwrap_err();
     assert!(error.to_string().contains("write boundary \"redis\" of the same lock"), "{error}");
     assert!(examine(&second, 7, "a").await.shared.unwrap().contains("\"redis\""));
     activate(&server.named_boundary("third", "other", Enforce), 3, "b").await;
@@ -228,7 +233,7 @@ async fn server_without_user_management_cannot_enforce() {
             assert!(!is_proven(&examination));
         }
         assert_eq!(activate(&boundary(Observe), 7, "a").await, Activation::Activated);
-        assert!(boundary(Enforce).activate(&as_owner(7, "a")).await.is_err());
+        assert!(boundary(Enforce).activate_now(&as_owner(7, "a")).await.is_err());
     }
 }
 
@@ -244,7 +249,7 @@ async fn connection_errors_name_the_cause_but_not_the_password() {
         ("redis://u:hunter2@127.0.0.1:1".to_owned(), "127.0.0.1:1"),
     ] {
         let error = boundary_at(&url, None, ("redis", "ledger"), Enforce)
-            .activate(&as_owner(7, "a"))
+            .activate_now(&as_owner(7, "a"))
             .await
             .unwrap_err()
             .to_string();
@@ -262,7 +267,7 @@ async fn tls_verifies_the_server_and_sends_a_client_certificate() {
             "rediss://fencedlock:op@127.0.0.1:{port}?{}",
             query.replace('=', &format!("={}/", server.dir.display()))
         );
-        boundary_at(&url, None, ("redis", "ledger"), Enforce).activate(&as_owner(7, "a")).await
+        boundary_at(&url, None, ("redis", "ledger"), Enforce).activate_now(&as_owner(7, "a")).await
     };
     assert!(activate_with("sslrootcert=cert.pem").await.is_err(), "the server requires a client certificate");
     assert!(
@@ -283,11 +288,11 @@ async fn tls_verifies_the_server_and_sends_a_client_certificate() {
 async fn the_printed_commands_set_up_a_sentinel_that_requires_a_login() {
     let primary = Server::new();
     let mut sentinel = Server::sentinel(&primary);
-    let mut admin = crate::support::connect(&format!("redis://127.0.0.1:{}", sentinel.port)).await.unwrap();
+    let mut admin = connect(&format!("redis://127.0.0.1:{}", sentinel.port)).await.unwrap();
     assert_eq!(reply_to(&mut admin, "ACL SETUSER default >secret").await, "OK");
     let boundary =
         boundary_at(&sentinel.url("fencedlock", "op"), Some("ledger"), ("redis", "ledger"), Enforce);
-    let error = boundary.activate(&as_owner(7, "a")).await.unwrap_err().to_string();
+    let error = boundary.activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
     assert!(error.contains("+sentinel|replicas"), "{error}");
 
     let manifest = serde_json::json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary",
@@ -297,7 +302,7 @@ async fn the_printed_commands_set_up_a_sentinel_that_requires_a_login() {
                 "sentinel": {"master": "ledger"}, "keys": ["ledger:*"]}}});
     let path = primary.dir.join("boundary.yaml");
     std::fs::write(&path, manifest.to_string()).unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
+    let output = Command::new(program())
         .args(["guard", "print", "--operator-role", "fencedlock"])
         .arg(path)
         .output()

@@ -14,12 +14,9 @@
 mod bypass;
 mod clients;
 mod cluster;
-#[path = "../support/mod.rs"]
-mod common;
 mod defects;
 mod failover;
 mod guard;
 mod persistence;
 mod polling;
 mod race;
-mod support;

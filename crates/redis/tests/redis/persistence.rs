@@ -3,18 +3,17 @@
 
 use std::fs;
 
-use fencedlock::{
-    api::GuardMode::{Enforce, Observe},
-    boundary::{
-        Activation, Backend, Change, ExamineError,
-        redis::{Redis, Template},
+use fencedlock_core::api::GuardMode::{Enforce, Observe};
+use fencedlock_redis::{Redis, Template};
+use fencedlock_store::{Activation, Change, ExamineError};
+use fencedlock_test_servers::{
+    BackendExt,
+    redis::{
+        Follower, Server, activate, as_owner, connect, connect_as_owner, examine, is_proven, password,
+        reply_to, report, users, wait_for_reply,
     },
 };
-
-use crate::support::{
-    Follower, Server, TIMEOUT, activate, as_owner, connect, connect_as_owner, examine, is_proven, password,
-    reply_to, report, users, wait_for_reply,
-};
+use fencedlock_testkit::TIMEOUT;
 
 fn config(server: &Server) -> String {
     fs::read_to_string(server.dir.join("redis.conf")).unwrap()
@@ -103,7 +102,7 @@ async fn the_operator_is_never_the_first_to_rewrite_a_configuration() {
     for mut server in [Server::start(&["include {dir}/users.acl"]), with_module] {
         let boundary = server.boundary(Enforce);
         let before = config(&server);
-        boundary.examine(&Default::default()).await.unwrap();
+        boundary.examine_now(&Default::default()).await.unwrap();
         activate(&boundary, 41, "a").await;
         assert_eq!(config(&server), before);
         assert_durable_takeover(&mut server, &boundary).await;
@@ -201,7 +200,7 @@ async fn a_read_only_aclfile_that_contains_an_owner_is_reported() {
     restart_with_read_only_aclfile(&mut server, &format!("{}user {}\n", users(), first_owner()));
     assert!(examine(&server.boundary(Observe), 41, "a").await.notes.concat().contains("needs ACL SAVE"));
     let boundary = server.boundary(Enforce);
-    assert!(boundary.activate(&as_owner(42, "b")).await.is_err());
+    assert!(boundary.activate_now(&as_owner(42, "b")).await.is_err());
     assert!(examine(&boundary, 42, "b").await.not_durable.unwrap().contains("aclfile"));
 }
 
@@ -265,7 +264,7 @@ async fn a_bypass_that_was_absent_only_between_two_polls_triggers_an_examination
     server.query(create_bypass).await;
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     let mut poller =
-        boundary.follow(std::sync::Arc::new(move |change| sender.send(change).unwrap())).unwrap();
+        boundary.follow_changes(std::sync::Arc::new(move |change| sender.send(change).unwrap())).unwrap();
     // The boundary compares snapshots only within this closure.
     let mut next_change = async || {
         tokio::select! {

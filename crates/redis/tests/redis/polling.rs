@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
-use fencedlock::boundary::{
+use fencedlock_redis::{OPERATOR, Redis};
+use fencedlock_store::{
     Backend,
     Change::{Guard, Unfenced},
-    redis::{OPERATOR, Redis},
 };
+use fencedlock_test_servers::redis::{
+    Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
+};
+use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::future::join_all;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::Notify,
-};
-
-use crate::common::{eventually, proxy::Proxy};
-use crate::support::{
-    Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
 };
 
 /// The boundaries `team/0`, `team/1` and so on of one operator, activated together at epoch 7.
@@ -215,11 +214,11 @@ async fn a_server_that_refuses_connections_or_hangs_is_reported_until_it_answers
         let on_poll = Arc::new(move |result| _ = sender.send(result));
         let boundary = fleet_boundary(&Arc::default(), &url, "team", "a");
         let mut task = tokio::task::JoinSet::new();
-        task.spawn(boundary.follow_with_polls(Arc::new(drop), on_poll).unwrap());
+        task.spawn(boundary.follow(Arc::new(drop), on_poll).unwrap());
         for is_answered in [true, false, true] {
             fail(&proxy, !is_answered);
             let wait = async { while results.recv().await.unwrap().is_ok() != is_answered {} };
-            tokio::time::timeout(crate::support::TIMEOUT, wait).await.expect("a poll with that result");
+            tokio::time::timeout(TIMEOUT, wait).await.expect("a poll with that result");
         }
     };
     // A rejected login is an answer.

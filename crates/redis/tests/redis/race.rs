@@ -6,8 +6,9 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use crate::support::{Server, activate, connect_as_owner, password};
-use fencedlock::{api::GuardMode::Enforce, boundary::redis::Template};
+use fencedlock_core::api::GuardMode::Enforce;
+use fencedlock_redis::Template;
+use fencedlock_test_servers::redis::{Server, activate, connect_as_owner, password};
 
 /// The number of takeovers.
 const ROUNDS: u64 = 6;

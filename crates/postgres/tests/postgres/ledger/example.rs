@@ -1,5 +1,7 @@
 //! Runs the Python ledger example against a mock HTTP payment provider.
 
+use fencedlock_testkit::{TIMEOUT, repository};
+
 use super::*;
 
 /// Mock payment provider that deduplicates by idempotency key and never responds to its first request.
@@ -60,7 +62,7 @@ impl HttpProvider {
 async fn the_example_in_python_is_killed_and_charges_once() {
     let fixture = Fixture::open().await;
     let mut provider = HttpProvider::start().await;
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = repository();
     let charge = |claim: &str| {
         let mut command = tokio::process::Command::new(crate::clients::python());
         command.arg(root.join("examples/ledger/charge.py")).args(["invoice-17", "4200"]);
@@ -74,7 +76,7 @@ async fn the_example_in_python_is_killed_and_charges_once() {
     let second = charge(&claim(2, "b"));
     let third = charge(&claim(2, "b"));
     let former = charge(&claim(1, "a"));
-    tokio::time::timeout(crate::common::TIMEOUT, provider.effects.recv()).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, provider.effects.recv()).await.unwrap().unwrap();
     killed.kill().await.unwrap();
     activate(&fixture.boundary, 2, "b").await;
     let summarize = |output: std::process::Output| {
@@ -146,7 +148,7 @@ async fn only_a_response_that_names_the_charge_confirms_it() {
     for (index, (status, body, state)) in cases.iter().enumerate() {
         let mut command = tokio::process::Command::new(crate::clients::python());
         command
-            .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/ledger/charge.py"))
+            .arg(repository().join("examples/ledger/charge.py"))
             .args([&format!("invoice-{index}"), "4200"]);
         command
             .env("DATABASE_URL", fixture.db.url(&fixture.db.writer))

@@ -9,19 +9,18 @@ use std::{
     time::Duration,
 };
 
-use crate::support::{Db, activate, claim, sqlstate, text};
-use fencedlock::{
-    api::GuardMode,
-    boundary::{
-        Backend,
-        postgres::{ConnectionSource, Postgres, trigger},
-    },
-    ledger::{
-        LedgerLocation, Roles,
-        client::{Attempt, Effect, Key, Ledger, LedgerError, NextAction, Outcome, Performed, WorkItem},
-        read::{OperationFilter, Reader},
-    },
+use fencedlock_client::ledger::{
+    LedgerLocation, Roles,
+    client::{Attempt, Effect, Key, Ledger, LedgerError, NextAction, Outcome, Performed, WorkItem},
 };
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::{
+    Postgres,
+    ledger::read::{OperationFilter, Reader},
+    trigger,
+};
+use fencedlock_store::{Activation, Backend, ConnectionSource};
+use fencedlock_test_servers::postgres::{Db, activate, claim, examine, is_proven, sqlstate, text};
 use serde_json::json;
 use tokio_postgres::Client;
 
@@ -89,10 +88,7 @@ impl Fixture {
     /// A ledger behind the guard of lock `team/writer`, whose owner is `a` at epoch 1.
     async fn open() -> Self {
         let fixture = Self::unguarded().await;
-        assert!(matches!(
-            activate(&fixture.boundary, 1, "a").await,
-            fencedlock::boundary::Activation::Activated
-        ));
+        assert!(matches!(activate(&fixture.boundary, 1, "a").await, Activation::Activated));
         fixture
     }
 
@@ -805,8 +801,8 @@ async fn an_outcome_that_contradicts_a_settlement_is_listed() {
 #[tokio::test]
 async fn the_ledger_is_proven_with_the_tables_of_its_boundary() {
     let fixture = Fixture::open().await;
-    let examined = crate::support::examine(&fixture.boundary).await;
-    assert!(crate::support::is_proven(&examined), "{examined:?}");
+    let examined = examine(&fixture.boundary).await;
+    assert!(is_proven(&examined), "{examined:?}");
     assert!(examined.bypasses.is_empty(), "{:?}", examined.bypasses);
     assert!(fixture.boundary.observe().await.unwrap().trusted);
 }

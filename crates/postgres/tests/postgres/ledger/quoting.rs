@@ -7,16 +7,14 @@ use std::{
     slice::from_ref,
 };
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::postgres::{BoundaryRef, script},
-    ledger::{LedgerLocation, Roles},
-};
+use fencedlock_client::ledger::{LedgerLocation, Roles};
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::{BoundaryRef, script};
+use fencedlock_test_servers::postgres::{Db, sqlstate, text, texts};
+use fencedlock_testkit::scratch_dir;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use proptest::{prelude::*, sample::select, strategy::ValueTree, test_runner::TestRunner};
 use serde_json::json;
-
-use crate::support::{Db, sqlstate, text, texts};
 
 /// Text that has a meaning to the renderer, SQL, `format()` or psql.
 #[rustfmt::skip]
@@ -89,7 +87,7 @@ impl Names {
 }
 
 fn psql(db: &Db, script: &str) -> Output {
-    let file = format!("{}/quoting-{}-{}.sql", env!("CARGO_TARGET_TMPDIR"), std::process::id(), db.name);
+    let file = format!("{}/quoting-{}-{}.sql", scratch_dir().display(), std::process::id(), db.name);
     std::fs::write(&file, script).unwrap();
     let output = Command::new("psql")
         .args(["-Xq", "--set=ON_ERROR_STOP=1", "--file", &file, &db.url("postgres")])

@@ -1,13 +1,16 @@
 //! A takeover terminates only transactions that the guard has admitted, and waits for as few others as it can.
 
-use fencedlock::boundary::{Activation, Backend};
+use fencedlock_store::{Activation, Backend};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, activate},
+};
 use tokio_postgres::Client;
 
 use super::{
     opening::{Guarded, KINDS, Kind},
     world::{WRITE, begin, run},
 };
-use crate::support::{Server, activate};
 
 const READ_SEQUENCES: &str = "select count(last_value) from pg_sequences";
 

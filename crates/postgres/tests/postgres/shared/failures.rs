@@ -1,19 +1,18 @@
 //! The application's writes survive changes to its tables and to the operator's login. A guard that cannot run is
 //! reported and repaired.
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Backend, ExamineError, ExamineRequest},
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::{ExamineError, ExamineRequest};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, is_proven},
 };
 
 use super::{
     opening::{Guarded, KINDS, Kind},
     world::{attempt, run, write},
 };
-use crate::{
-    changes::Follower,
-    support::{Server, is_proven},
-};
+use crate::changes::Follower;
 
 const MODES: [GuardMode; 2] = [GuardMode::Observe, GuardMode::Enforce];
 
@@ -21,7 +20,7 @@ const MODES: [GuardMode; 2] = [GuardMode::Observe, GuardMode::Enforce];
 async fn with_owners(kind: Kind, mode: GuardMode) -> (Guarded, [String; 2]) {
     let mut guarded = Guarded::declare(Server::shared(), kind).await;
     guarded.world.mode = mode;
-    guarded.boundary("uid").examine(&guarded.request()).await.unwrap();
+    guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap();
     let claims = [guarded.take_over(1).await, guarded.take_over(2).await];
     (guarded, claims)
 }
@@ -51,7 +50,7 @@ async fn writes_survive_a_renamed_table_and_a_restricted_replaced_or_dropped_ope
         }
         guarded.world.admin("alter table renamed rename to t").await;
         guarded.world.db.operator += "_new";
-        let examined = guarded.boundary("uid").examine(&guarded.request()).await.unwrap();
+        let examined = guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap();
         assert_eq!((is_proven(&examined), &examined.guard_altered), (mode == GuardMode::Enforce, &None));
         assert_eq!(write(&worker, &owner).await, "ok");
     }
@@ -75,13 +74,13 @@ async fn a_guard_that_cannot_run_is_reported_and_repaired() {
             let worker = guarded.world.worker().await;
             assert_eq!(write(&worker, &owner).await, if is_enforcing { failure } else { "ok" }, "{case}");
 
-            let finding = boundary.examine(&guarded.request()).await.unwrap().guard_altered.expect(&case);
+            let finding = boundary.examine_now(&guarded.request()).await.unwrap().guard_altered.expect(&case);
             assert!(
                 finding.contains(if is_enforcing { "are failing" } else { "counts no writes" }),
                 "{finding}"
             );
             let repaired =
-                boundary.examine(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();
+                boundary.examine_now(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();
             assert_eq!(
                 (is_proven(&repaired), &repaired.guard_altered),
                 (is_enforcing, &None),
@@ -98,9 +97,10 @@ async fn a_dropped_sequence_of_keys_is_reported_and_epochs_continue() {
     let boundary = guarded.boundary("uid");
     for (sequence, next) in [("epoch", 3), ("floor", 4)] {
         guarded.world.admin(&format!("drop sequence BASE_{sequence}")).await;
-        let finding = boundary.examine(&guarded.request()).await.unwrap().guard_altered.expect(sequence);
+        let finding = boundary.examine_now(&guarded.request()).await.unwrap().guard_altered.expect(sequence);
         assert!(finding.contains("takeovers are failing"), "{finding}");
-        let repaired = boundary.examine(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();
+        let repaired =
+            boundary.examine_now(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();
         assert!(is_proven(&repaired), "{repaired:#?}");
         let claim = guarded.take_over(next).await;
         assert!(claim.starts_with(&format!("team/writer={next}@")), "{claim}");
@@ -151,7 +151,7 @@ async fn a_counted_write_keeps_the_last_value_of_the_applications_sequence() {
     let worker = guarded.world.worker().await;
     worker.batch_execute("select nextval('ids'); update t set v = v").await.unwrap();
     assert_eq!(run(&worker, "select lastval()").await, "700");
-    assert_eq!(guarded.boundary("uid").examine(&guarded.request()).await.unwrap().refused, Some(1));
+    assert_eq!(guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap().refused, Some(1));
 }
 
 /// Mode Observe counts in sequences, and logs each writer once.
@@ -161,11 +161,11 @@ async fn writes_that_alternate_between_tables_do_not_grow_the_log() {
     guarded.world.db.create_table("u", "(id int)").await;
     (guarded.world.spec, guarded.world.mode) = (guarded.world.db.spec_of(&["t", "u"]), GuardMode::Observe);
     let boundary = guarded.boundary("uid");
-    boundary.examine(&guarded.request()).await.unwrap();
+    boundary.examine_now(&guarded.request()).await.unwrap();
     let worker = guarded.world.worker().await;
     for _ in 0..50 {
         worker.batch_execute("update t set v = v; delete from u").await.unwrap();
     }
-    assert_eq!(boundary.examine(&guarded.request()).await.unwrap().refused, Some(100));
+    assert_eq!(boundary.examine_now(&guarded.request()).await.unwrap().refused, Some(100));
     assert_eq!(guarded.world.admin("select count(*) from BASE_seen").await, "1");
 }

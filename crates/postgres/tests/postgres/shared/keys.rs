@@ -1,11 +1,10 @@
 //! Scripted cases for a fence per key, with epochs from the database.
 
-use fencedlock::boundary::Backend;
+use fencedlock_test_servers::{BackendExt, postgres::Server};
 use serde_json::json;
 use tokio_postgres::Client;
 
 use super::world::{INSERT, WRITE, World, attempt, begin, cases, run, take, take_with, ticket, write};
-use crate::support::Server;
 
 pub const NO_ROW_LOCK: (&str, &str) = ("claim = line for share", "claim = line");
 pub const NO_ADVISORY_LOCK: (&str, &str) = ("pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "1");
@@ -376,7 +375,7 @@ async fn a_key_that_a_trigger_changes_is_checked(mut world: World) -> Vec<String
     let checked_after = write(&a, &claim).await;
 
     // The twin: the same check as a BEFORE trigger, which runs before the application's.
-    let trigger = fencedlock::boundary::postgres::trigger("team", "db", "writer");
+    let trigger = fencedlock_postgres::trigger("team", "db", "writer");
     let check_before = format!(
         "do $$ begin execute replace(pg_get_functiondef('BASE_check_key'::regproc), 'return null', 'return new'); \
          end $$; create or replace trigger {trigger}_key before update on t for each row execute function \

@@ -5,20 +5,20 @@ use std::{
     process::{Command, Stdio},
 };
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::Backend,
-    ledger::{LedgerLocation, Roles},
+use fencedlock_client::ledger::{LedgerLocation, Roles};
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::trigger;
+use fencedlock_store::Backend;
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, claim, connect, texts, until},
 };
 
 use super::{
     opening::{Guarded, KINDS, Kind},
     world::{WRITE, run, take, take_with, ticket, write},
 };
-use crate::{
-    manual::fencedlock,
-    support::{Server, claim, connect, texts},
-};
+use crate::manual::fencedlock;
 
 const REMOVE: [&str; 6] = ["guard", "remove", "db", "-n", "team", "--yes"];
 const PURGE: [&str; 7] = ["guard", "remove", "db", "-n", "team", "--purge", "--yes"];
@@ -76,7 +76,7 @@ async fn purge(server: &Server, kind: Kind, is_removed_first: bool) {
         guarded.world.spec["sharedTables"][0]["keyColumn"] = "id".into();
     }
     guarded.world.mode = GuardMode::Observe;
-    guarded.boundary("uid").examine(&guarded.request()).await.unwrap();
+    guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap();
     guarded.world.mode = GuardMode::Enforce;
     guarded.prove("uid").await;
     guarded.take_over(1).await;
@@ -156,9 +156,8 @@ async fn a_purge_keeps_other_boundaries_and_a_ledger() {
     let guarded = Guarded::install(&server, Kind::Keys).await;
     let world = &guarded.world;
     // The names of this boundary's objects begin like those of the purged one.
-    let other =
-        fencedlock::boundary::postgres::trigger("team", "db", "")["fencedlock_".len()..].replace('_', "-");
-    world.boundary_of(&other, "rewriter").examine(&guarded.request()).await.unwrap();
+    let other = trigger("team", "db", "")["fencedlock_".len()..].replace('_', "-");
+    world.boundary_of(&other, "rewriter").examine_now(&guarded.request()).await.unwrap();
     let ledger = LedgerLocation::new("fencedlock", "charges", "team", "writer").unwrap();
     world.db.admin.batch_execute(&ledger.script(&Roles::default(), None)).await.unwrap();
     let url = administrator(&guarded).await;
@@ -240,7 +239,7 @@ async fn the_original_is_not_opened_and_an_adopted_copy_closes() {
     let db = &mut guarded.world.db;
     db.admin = connect(&server.url("postgres", "postgres")).await;
     let sessions = format!("select count(*) from pg_stat_activity where datname = '{}'", db.name);
-    crate::support::until(&db.admin, &sessions, "0").await;
+    until(&db.admin, &sessions, "0").await;
     db.admin.batch_execute(&format!("create database {0}_copy template {0}", db.name)).await.unwrap();
     db.name += "_copy";
     db.admin = db.session("postgres").await;

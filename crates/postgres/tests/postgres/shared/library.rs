@@ -1,6 +1,8 @@
 //! The Rust worker library, `fencedlock::postgres`.
 
-use fencedlock::postgres::{Fence, FenceError, Lock, LockError, OrderedLock};
+use fencedlock_client::postgres::{Fence, FenceError, Lock, LockError, OrderedLock};
+use fencedlock_store::MovedBy;
+use fencedlock_test_servers::BackendExt;
 use tokio_postgres::Client;
 
 use super::world::{WRITE, World, run, take};
@@ -96,8 +98,8 @@ async fn a_failed_hold_leaves_the_lock_free() {
 async fn a_higher_token_ends_the_ownership_of_a_lower_one() {
     let world = World::new().await;
     let mut request = world.request(0);
-    request.moved_by = fencedlock::boundary::MovedBy::Owners { floor: 0, newest: None };
-    fencedlock::boundary::Backend::examine(&world.boundary(), &request).await.unwrap();
+    request.moved_by = MovedBy::Owners { floor: 0, newest: None };
+    world.boundary().examine_now(&request).await.unwrap();
     let mut db = world.worker().await;
     let former = Fence::hold_ordered(&mut db, NAME, "a", &mut Token(7)).await.unwrap();
     let owner = Fence::hold_ordered(&mut db, NAME, "b", &mut Token(8)).await.unwrap();

@@ -3,22 +3,20 @@
 
 use std::{env, panic::catch_unwind, process::Command, thread};
 
-use fencedlock::{
-    api::GuardMode,
-    postgres::{Fence, FenceError, testing::lose_ownership},
-};
+use fencedlock_client::postgres::{Fence, FenceError, testing::lose_ownership};
+use fencedlock_core::api::GuardMode;
+use fencedlock_test_servers::postgres::connect;
 use serde_json::Value;
 
 use super::{
     library::{NAME, Scripted, Token, write},
     world::{World, take},
 };
-use crate::support::connect;
 
 const URL_VARIABLE: &str = "FENCEDLOCK_TEST_WORKER_URL";
 
 fn table() -> Value {
-    serde_json::from_str(include_str!("../../clients/protocol.json")).unwrap()
+    serde_json::from_str(include_str!("../../../../../tests/clients/protocol.json")).unwrap()
 }
 
 fn cases(pointer: &str) -> Vec<Value> {
@@ -99,8 +97,7 @@ async fn fencing_is_off_only_on_request_and_never_under_an_enforcing_guard() {
 #[test]
 fn the_question_for_off_mode_is_that_of_the_table() {
     let lines = cases("/may_skip_fence/postgres/0");
-    let own: Vec<_> =
-        include_str!("../../../crates/client/src/postgres/may_skip_fence.sql").lines().collect();
+    let own: Vec<_> = include_str!("../../../../client/src/postgres/may_skip_fence.sql").lines().collect();
     assert_eq!(lines, own);
 }
 

@@ -2,21 +2,20 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use fencedlock::{
+use fencedlock_core::{
     api::{GuardMode, LimitName},
-    boundary::{
-        Activation, Backend, Owner,
-        postgres::{ConnectionSource, remove},
-    },
     epoch::{Epoch, Holder},
+};
+use fencedlock_postgres::remove;
+use fencedlock_store::{Activation, ConnectionSource, ExamineError, Owner};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, activate, claim, examine, is_proven},
 };
 use serde_json::json;
 
 use super::world::{WRITE, World, attempt, begin, limits, run, take, take_with, ticket, write};
-use crate::{
-    manual::fencedlock,
-    support::{Server, activate, claim, is_proven},
-};
+use crate::manual::fencedlock;
 
 async fn unclaimed_write(world: &World, table: &str) -> String {
     run(&world.worker().await, &format!("delete from {table} where false")).await
@@ -65,7 +64,7 @@ async fn a_table_that_cannot_be_guarded_voids_the_proof_and_delays_nothing_else(
     let writing = world.worker().await;
     begin(&writing, "", "insert into busy values (1)").await;
     let error = world.report().await.unwrap_err();
-    assert!(matches!(error, fencedlock::boundary::ExamineError::VoidsProof(_)), "{error:?}");
+    assert!(matches!(error, ExamineError::VoidsProof(_)), "{error:?}");
     assert!(error.to_string().contains("only its owner can put a trigger on public.other_owner"), "{error}");
     assert_eq!(unclaimed_write(&world, "free").await, "FL001");
     assert_eq!(activate(&world.boundary(), 1, "a").await, Activation::Activated);
@@ -148,7 +147,7 @@ async fn moving_to_keys_and_back_voids_all_claims_and_continues_the_epochs() {
 
     // While the lock is unreadable, the guard keeps its keys.
     let unknown = world.db.declared(world.spec.clone(), world.mode, world.generation);
-    assert!(is_proven(&crate::support::examine(&unknown).await));
+    assert!(is_proven(&examine(&unknown).await));
     assert_eq!(write(&worker, &keyed).await, "ok");
 
     // A Lease's first grant terminates a stalled owner of a key, and is then repeated above it.
@@ -160,7 +159,7 @@ async fn moving_to_keys_and_back_voids_all_claims_and_continues_the_epochs() {
     let mut epoch = 43;
     loop {
         let owner = Owner { epoch: Epoch::new(epoch).unwrap(), holder: Holder::new("b").ok(), pod_uid: None };
-        match boundary.activate(&owner).await.unwrap() {
+        match boundary.activate_now(&owner).await.unwrap() {
             Activation::Superseded(fence) => epoch = fence.epoch.get() + 1,
             Activation::Blocked(_) => {}
             Activation::Activated | Activation::Unchanged => break,

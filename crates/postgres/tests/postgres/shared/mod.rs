@@ -14,9 +14,8 @@ mod reports;
 mod tables;
 pub mod world;
 
+use fencedlock_test_servers::postgres::Server;
 pub use proof::every_layout_is_proven_on;
-
-use crate::support::Server;
 
 /// Runs every scripted case and every kind of proof on one server.
 pub async fn run_all(server: &Server) {

@@ -2,24 +2,23 @@
 
 use std::sync::Arc;
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{
-        Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy,
-        postgres::{BoundaryRef, ConnectionSource, Postgres},
-    },
+use fencedlock_core::api::GuardMode;
+use fencedlock_postgres::{BoundaryRef, Postgres};
+use fencedlock_store::{
+    Activation, Backend, Change, ConnectionSource, ExamineError, ExamineRequest, MovedBy,
 };
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{POLL_PERIOD, Server, activate, claim, is_proven},
+};
+use fencedlock_testkit::{TIMEOUT, eventually};
 use serde_json::json;
 
 use super::{
     keys::fail_a_cursor,
     world::{Defects, INSERT, WRITE, World, attempt, begin, run, take, write},
 };
-use crate::{
-    common::eventually,
-    manual::fencedlock,
-    support::{Server, activate, claim, is_proven},
-};
+use crate::manual::fencedlock;
 
 /// The sources of epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +84,7 @@ impl Guarded {
         let spec = serde_json::from_value(spec.clone()).unwrap();
         let boundary = Postgres::new(access, id, spec, *mode, Arc::default())
             .with_database_epochs(*has_keys)
-            .with_poll_period(crate::support::POLL_PERIOD);
+            .with_poll_period(POLL_PERIOD);
         defects.iter().fold(boundary, |boundary, (original, defect)| boundary.with_defect(original, defect))
     }
 
@@ -96,7 +95,7 @@ impl Guarded {
     }
 
     pub async fn prove(&self, uid: &str) {
-        let examined = self.boundary(uid).examine(&self.request()).await.unwrap();
+        let examined = self.boundary(uid).examine_now(&self.request()).await.unwrap();
         assert!(is_proven(&examined), "{:?}: {examined:#?}", self.kind);
     }
 
@@ -361,7 +360,7 @@ async fn an_observing_guard_refuses_nothing_when_it_is_opened_or_adopts_an_opene
     guarded.world.mode = GuardMode::Observe;
     let worker = guarded.world.worker().await;
     for uid in ["second", "third"] {
-        let examined = guarded.boundary(uid).examine(&guarded.request()).await.unwrap();
+        let examined = guarded.boundary(uid).examine_now(&guarded.request()).await.unwrap();
         assert_eq!(examined.guard_altered, None);
         guarded.boundary(uid).open().await.unwrap();
         assert_eq!([write(&worker, "").await, write(&worker, &claim(1, "a")).await], ["ok", "ok"]);
@@ -375,7 +374,7 @@ async fn an_observing_guard_refuses_nothing_when_it_is_opened_or_adopts_an_opene
 async fn an_opened_guard_is_not_listed_among_the_other_guards() {
     let guarded = Guarded::install(Server::shared(), Kind::Keys).await;
     let others = async || {
-        let examined = guarded.world.boundary_of("other", "rewriter").examine(&guarded.request()).await;
+        let examined = guarded.world.boundary_of("other", "rewriter").examine_now(&guarded.request()).await;
         examined.unwrap().others.iter().map(|guard| guard.boundary.clone()).collect::<Vec<_>>()
     };
     assert_eq!(others().await, ["team/db"]);
@@ -393,8 +392,8 @@ async fn a_poll_does_not_confirm_the_status_of_an_opened_guard() {
     guarded.boundary("uid").open().await.unwrap();
     let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
     tokio::select! {
-        () = guarded.boundary("uid").follow(Arc::new(move |change| _ = sender.send(change))).unwrap() => unreachable!(),
-        change = tokio::time::timeout(crate::common::TIMEOUT, changes.recv()) => assert_eq!(change, Ok(Some(Change::Guard))),
+        () = guarded.boundary("uid").follow_changes(Arc::new(move |change| _ = sender.send(change))).unwrap() => unreachable!(),
+        change = tokio::time::timeout(TIMEOUT, changes.recv()) => assert_eq!(change, Ok(Some(Change::Guard))),
     }
 }
 

@@ -1,11 +1,10 @@
 //! What an examination reports about shared tables and keys: proofs, limits, bypasses and alterations.
 
-use fencedlock::{
-    api::{GuardMode, LimitName},
-    boundary::{
-        Backend,
-        proof::{Outcome, Probe},
-    },
+use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_store::proof::{Outcome, Probe};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, activate, claim, examine, is_proven},
 };
 use serde_json::json;
 
@@ -13,7 +12,6 @@ use super::{
     keys::{NO_ADVISORY_LOCK, NO_FLOOR, NO_ROW_LOCK, NO_TICKET_CHECK},
     world::{Defects, WRITE, World, attempt, begin, limits, run, take, take_with, ticket, write},
 };
-use crate::support::{Server, activate, claim, is_proven};
 
 /// Each layout is proven twice, so the installed triggers and functions compare equal to the declared ones.
 pub async fn every_layout_is_proven_on(server: &Server) {
@@ -142,7 +140,7 @@ async fn a_writer_that_needs_no_claim_is_a_limit() {
 async fn one_role_that_owns_and_writes_exclusive_tables_is_a_limit() {
     let world = World::new().await;
     world.admin("alter database DATABASE owner to APP; alter table t owner to APP").await;
-    let examined = crate::support::examine(&world.db.fenced(2, "b").await).await;
+    let examined = examine(&world.db.fenced(2, "b").await).await;
     assert_eq!(limits(&examined), [LimitName::UnclaimedWritesPass]);
     assert!(is_proven(&examined), "{examined:#?}");
     let app = world.worker().await;
@@ -203,7 +201,7 @@ async fn a_cached_sequence_lets_a_stale_ticket_pass() {
 
 #[tokio::test]
 async fn an_altered_trigger_is_reported_and_repaired() {
-    let trigger = fencedlock::boundary::postgres::trigger("team", "db", "writer");
+    let trigger = fencedlock_postgres::trigger("team", "db", "writer");
     let replace = |condition: &str, arguments: &str| {
         format!(
             "create or replace trigger {trigger} before insert or update or delete or truncate on t for each \
@@ -241,7 +239,7 @@ async fn an_altered_trigger_is_reported_and_repaired() {
         assert!(world.examine().await.guard_altered.is_some(), "{sql}");
         let mut request = world.request(0);
         request.repair = true;
-        let repaired = world.boundary().examine(&request).await.unwrap();
+        let repaired = world.boundary().examine_now(&request).await.unwrap();
         assert!(is_proven(&repaired), "{sql}: {repaired:#?}");
     }
 }
@@ -284,7 +282,7 @@ async fn roles_that_would_be_refused_are_named() {
 #[tokio::test]
 async fn an_exclusive_guard_and_a_second_source_of_epochs_conflict() {
     let conflict = async |world: &World, boundary, lock| {
-        let examined = world.boundary_of(boundary, lock).examine(&world.request(0)).await.unwrap();
+        let examined = world.boundary_of(boundary, lock).examine_now(&world.request(0)).await.unwrap();
         examined.shared.unwrap_or_default()
     };
     let world = World::new().await;

@@ -1,6 +1,7 @@
 //! Workers without any mutual exclusion increment counters through PgBouncer, beside a web writer and a sweep.
 //! Whatever the lock service does, a worker that reads after its take loses no update.
 
+use fencedlock_testkit::eventually;
 use futures::future::join_all;
 
 use super::world::{Defects, World, begin, run, take};
@@ -58,5 +59,5 @@ async fn updates_are_lost_if_former_claims_are_admitted() {
     let admit_all: Defects =
         &[("if not found then\n      perform @schema@.@judge@(line", "if false then\n      perform (line")];
     let is_lost = async || if lost_updates(admit_all).await > 0 { Ok(()) } else { Err("none") };
-    crate::common::eventually("an update to be lost", is_lost).await;
+    eventually("an update to be lost", is_lost).await;
 }

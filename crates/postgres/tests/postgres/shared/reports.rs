@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
-use fencedlock::{
-    api::GuardMode,
-    boundary::{Activation, Backend, MovedBy},
+use fencedlock_core::api::GuardMode;
+use fencedlock_store::{Activation, MovedBy};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{activate, claim, is_proven},
 };
+use fencedlock_testkit::eventually;
 use futures::future::join_all;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
 
 use super::world::{WRITE, World, begin, run, take, write};
-use crate::{
-    common::eventually,
-    support::{activate, claim, is_proven},
-};
 
 /// Makes a worker the owner, and returns its claim.
 async fn own(world: &World, epoch: u64) -> String {

@@ -1,10 +1,12 @@
 //! Scripted cases for shared tables under a lock with a Lease.
 
-use fencedlock::boundary::Backend;
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, activate, claim},
+};
 use serde_json::json;
 
 use super::world::{INSERT, WRITE, World, attempt, begin, cases, run, write};
-use crate::support::{Server, activate, claim};
 
 cases! {
     has_keys: false;
@@ -90,7 +92,7 @@ async fn several_locks_guard_one_table(mut world: World) -> Vec<String> {
     take_over(&world, 2, "b").await;
     let other = world.boundary_of("other", "rewriter");
     activate(&other, 7, "y").await;
-    assert_eq!(other.examine(&world.request(0)).await.unwrap().shared, None);
+    assert_eq!(other.examine_now(&world.request(0)).await.unwrap().shared, None);
     let worker = world.worker().await;
     let (old, new) = (claim(1, "a"), claim(2, "b"));
     let mut results = Vec::new();

@@ -1,15 +1,14 @@
 //! A database whose table `t` is shared between workers and a web role, and the macro for scripted cases.
 
-use fencedlock::{
-    api::{GuardMode, LimitName},
-    boundary::{
-        Backend, ExamineError, ExamineRequest, MovedBy, Report, postgres::Postgres, proof::Examination,
-    },
+use fencedlock_core::api::{GuardMode, LimitName};
+use fencedlock_postgres::Postgres;
+use fencedlock_store::{ExamineError, ExamineRequest, MovedBy, Report, proof::Examination};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, text, until},
 };
 use serde_json::{Value, json};
 use tokio_postgres::{Client, SimpleQueryMessage};
-
-use crate::support::{Db, Server, text, until};
 
 pub const WRITE: &str = "update t set v = v where id = 1";
 pub const INSERT: &str = "insert into t values (100)";
@@ -100,7 +99,7 @@ impl World {
     /// Runs SQL as a superuser. `APP`, `WEB`, `OWNER`, `OPERATOR` and `DATABASE` are placeholders for names, and
     /// `BASE` for the start of the guard's qualified names.
     pub async fn admin(&self, sql: &str) -> String {
-        let trigger = fencedlock::boundary::postgres::trigger("team", "db", "writer");
+        let trigger = fencedlock_postgres::trigger("team", "db", "writer");
         let sql = sql
             .replace("OPERATOR", &self.db.operator)
             .replace("APP", &self.db.writer)

@@ -1,13 +1,22 @@
 //! An application with a web role, a lock's owner and its former owner, and the checks that follow each tool.
 
-use std::{path::Path, process::Command};
+use std::process::Command;
 
-use fencedlock::{
+use fencedlock_core::{
     api::{BoundarySpecAdditions, GuardMode, WriteBoundarySpec},
-    boundary::{Backend, ExamineRequest, Report, postgres::Postgres, proof::conclude},
     epoch::Epoch,
-    verdict::boundary::{BoundaryVerdictInput, Evidence, LockState, evaluate},
 };
+use fencedlock_postgres::Postgres;
+use fencedlock_rules::{
+    boundary::{BoundaryVerdictInput, evaluate},
+    evidence::{Evidence, LockState},
+};
+use fencedlock_store::{ExamineRequest, Report, proof::conclude};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, activate, claim},
+};
+use fencedlock_testkit::{program, repository};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -15,7 +24,6 @@ use tempfile::TempDir;
 use crate::{
     documented::block,
     shared::world::{WRITE, World, run, take},
-    support::{Server, activate, claim},
 };
 
 /// Both modes, each with a Lease and with keys.
@@ -111,7 +119,7 @@ impl Application {
             evidence: &evidence,
             now,
         };
-        let evaluation = evaluate(&input);
+        let evaluation = evaluate(&input, &[]);
         (format!("{:?} {}", evaluation.verdict, evaluation.reason), evaluation.message)
     }
 
@@ -139,7 +147,7 @@ impl Application {
     /// Returns the output as an error if a command fails.
     pub fn try_shell(&self, script: &str, variables: &[(&str, &str)]) -> Result<String, String> {
         let db = &self.world.db;
-        let binaries = Path::new(env!("CARGO_BIN_EXE_fencedlock")).parent().unwrap();
+        let binaries = program().parent().unwrap();
         let output = Command::new("bash")
             .args(["-euo", "pipefail", "-c", script])
             .current_dir(self.directory.path())
@@ -160,7 +168,6 @@ impl Application {
 
 /// The first code block of docs/database-tools.md in `language` that contains `words`.
 pub fn recipe(language: &str, words: &str) -> String {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/database-tools.md")).unwrap();
+    let page = std::fs::read_to_string(repository().join("docs/database-tools.md")).unwrap();
     block(&page, language, words).to_owned()
 }

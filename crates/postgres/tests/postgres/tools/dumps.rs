@@ -1,12 +1,10 @@
 //! `pg_dump` and `pg_restore`.
 
-use fencedlock::api::GuardMode;
+use fencedlock_core::api::GuardMode;
+use fencedlock_test_servers::postgres::{Server, connect, text};
 
 use super::application::{Application, GUARDS, MODES, recipe};
-use crate::{
-    shared::world::{WRITE, run, take},
-    support::{Server, connect, text},
-};
+use crate::shared::world::{WRITE, run, take};
 
 const DUMP: &str = r#"pg_dump --format=custom --file=app.dump "$DATABASE_URL""#;
 const ROWS: &str = "select count(*) from t";

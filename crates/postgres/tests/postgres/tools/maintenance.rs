@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
+use fencedlock_test_servers::postgres::{Db, Server, until};
 use serde_json::Value;
 
 use super::application::{Application, GUARDS, recipe};
-use crate::support::{Db, Server, until};
 
 #[tokio::test]
 #[ignore = "needs five versions of PostgreSQL: make test-postgres-tools"]

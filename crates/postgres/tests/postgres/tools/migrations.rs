@@ -1,16 +1,19 @@
 //! Migration tools. Each script in `projects` takes the number of a migration: the first adds the column `t.note` and
 //! the table `added`, and the second fills both.
 
-use super::application::{Application, MODES, recipe};
-use crate::{shared::world::run, support::Server};
+use fencedlock_test_servers::postgres::Server;
+use fencedlock_testkit::repository;
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+use super::application::{Application, MODES, recipe};
+use crate::shared::world::run;
 
 fn run_project(application: &Application, tool: &str, step: &str, configure: &str) -> Result<String, String> {
     let db = &application.world.db;
     let jdbc = format!("jdbc:postgresql://127.0.0.1:{}/{}", db.port, db.name);
-    let variables = [("ROOT", ROOT), ("JDBC_URL", &jdbc), ("ROLE", &db.owner), ("CONFIGURE", configure)];
-    application.try_shell(&format!(r#""$ROOT/tests/postgres/tools/projects/{tool}.sh" {step}"#), &variables)
+    let root = repository().to_str().unwrap();
+    let variables = [("ROOT", root), ("JDBC_URL", &jdbc), ("ROLE", &db.owner), ("CONFIGURE", configure)];
+    let script = format!(r#""$ROOT/crates/postgres/tests/postgres/tools/projects/{tool}.sh" {step}"#);
+    application.try_shell(&script, &variables)
 }
 
 /// The second migration finds the tool's own tables guarded too.

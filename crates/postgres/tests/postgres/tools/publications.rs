@@ -2,21 +2,22 @@
 
 use std::sync::OnceLock;
 
-use fencedlock::{
+use fencedlock_client::ledger::{LedgerLocation, Roles};
+use fencedlock_core::{
     api::{GuardMode, WritesPerEpoch, conditions::reason},
-    boundary::{Backend, ExamineRequest, Owner},
     epoch::Epoch,
-    ledger::{LedgerLocation, Roles},
 };
+use fencedlock_store::{ExamineRequest, Owner};
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Db, Server, connect, is_proven, text, until},
+};
+use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio_postgres::Client;
 
 use super::application::{Application, GUARDS, MODES, recipe};
-use crate::{
-    common::eventually,
-    conditional::{App, HELD},
-    support::{Db, Server, connect, is_proven, text, until},
-};
+use crate::conditional::{App, HELD};
 
 const GUARD_TABLES: &str = "select count(*) from pg_tables where schemaname = 'fencedlock'";
 
@@ -79,7 +80,7 @@ async fn assert_withheld(application: &Application) {
     );
     if !application.world.has_keys {
         let error =
-            application.boundary().activate(&Owner::nobody(Epoch::new(20).unwrap())).await.unwrap_err();
+            application.boundary().activate_now(&Owner::nobody(Epoch::new(20).unwrap())).await.unwrap_err();
         assert!(error.to_string().contains(&message), "{error}");
     }
     assert_eq!(application.world.admin(GUARD_TABLES).await, before);
@@ -203,7 +204,7 @@ async fn the_copy_of_a_conditional_update_is_not_published() {
     let mut spec = app.spec(HELD);
     spec["conditionalUpdate"].as_object_mut().unwrap().remove("canaryKey");
     let boundary = app.declared(spec, WritesPerEpoch::Many);
-    let examination = boundary.examine(&ExamineRequest::default()).await.unwrap();
+    let examination = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(is_proven(&examination), "{examination:?}");
     assert!(
         examination.notes.iter().any(|note| note.contains("a temporary copy")),

@@ -1,7 +1,11 @@
 //! Logins that a secret manager creates and drops as members of a permanent role.
 
-use fencedlock::api::{GuardMode, LimitName, WritesPerEpoch};
-use fencedlock::boundary::{Backend, ExamineRequest};
+use fencedlock_core::api::{GuardMode, LimitName, WritesPerEpoch};
+use fencedlock_store::ExamineRequest;
+use fencedlock_test_servers::{
+    BackendExt,
+    postgres::{Server, is_proven, text},
+};
 use serde_json::{Value, json};
 
 use super::application::{Application, recipe};
@@ -9,7 +13,6 @@ use crate::{
     changes::Follower,
     conditional::{App, HELD},
     shared::world::{WRITE, limits, run},
-    support::{Server, is_proven, text},
 };
 
 /// An application whose database belongs to the role `APP_dba`, which is exempt.
@@ -87,7 +90,7 @@ async fn an_exemption_extends_to_members_for_a_conditional_update() {
     let mut spec = app.spec(HELD);
     spec["exemptRoles"] = json!([{"role": format!("{writer}_dba"), "reason": "runs the database"}]);
     let boundary = app.declared(spec, WritesPerEpoch::Many);
-    assert!(!is_proven(&boundary.examine(&ExamineRequest::default()).await.unwrap()));
+    assert!(!is_proven(&boundary.examine_now(&ExamineRequest::default()).await.unwrap()));
     let additions = json!({"postgres": {"exemptMembersOf": [format!("{writer}_dba")]}});
     let boundary = boundary.with_additions(serde_json::from_value(additions).unwrap());
     let report = boundary.report(&ExamineRequest::default()).await.unwrap();

@@ -1,0 +1,6 @@
+//! What the benchmarks share: the measured process, a workload of many locks, and the file of results.
+
+pub mod memory;
+pub mod process;
+pub mod results;
+pub mod world;
