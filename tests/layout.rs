@@ -40,7 +40,8 @@ const STORES: &[&str] = &[
 ];
 
 /// The crates that are no part of the product.
-const FOR_DEVELOPMENT: &[&str] = &["fencedlock-fuzz-properties", "fencedlock-testkit"];
+const FOR_DEVELOPMENT: &[&str] =
+    &["fencedlock-fuzz-properties", "fencedlock-lab", "fencedlock-test-servers", "fencedlock-testkit"];
 
 /// The path of a module, from the crate's root.
 type Module = Vec<String>;
@@ -266,6 +267,7 @@ struct Crate {
     files: Vec<(Module, String)>,
     /// Without those that only its tests use.
     dependencies: Vec<String>,
+    dev_dependencies: Vec<String>,
 }
 
 impl Crate {
@@ -275,10 +277,11 @@ impl Crate {
         let mut files = Vec::new();
         read(&folder, &Module::new(), &mut files);
         files.retain(|(module, _)| !is_tests(module));
-        let dependencies = package["dependencies"].as_array().unwrap().iter();
-        let dependencies =
-            dependencies.filter(|dependency| dependency["kind"] != "dev").map(name_of).collect();
-        Self { name: name_of(package), files, dependencies }
+        let listed = |is_dev: bool| {
+            let all = package["dependencies"].as_array().unwrap().iter();
+            all.filter(|dependency| (dependency["kind"] == "dev") == is_dev).map(name_of).collect()
+        };
+        Self { name: name_of(package), files, dependencies: listed(false), dev_dependencies: listed(true) }
     }
 
     fn assert_independent_of(&self, others: &[&str]) {
@@ -300,6 +303,22 @@ fn crate_named(name: &str) -> Crate {
         .into_iter()
         .find(|member| member.name == name)
         .unwrap_or_else(|| panic!("there is no crate {name}"))
+}
+
+/// The members that Cargo may compile for a crate's tests, directly or not.
+fn compiled_for_tests_of(name: &str, crates: &[Crate]) -> BTreeSet<String> {
+    let member = |name: &str| crates.iter().find(|member| member.name == name);
+    let tested = member(name).unwrap();
+    let mut pending: Vec<_> = tested.dependencies.iter().chain(&tested.dev_dependencies).collect();
+    let mut compiled = BTreeSet::new();
+    while let Some(next) = pending.pop() {
+        if let Some(member) = member(next)
+            && compiled.insert(member.name.clone())
+        {
+            pending.extend(&member.dependencies);
+        }
+    }
+    compiled
 }
 
 #[test]
@@ -361,6 +380,24 @@ fn the_product_depends_on_no_development_crate() {
     for member in crates().iter().filter(|member| !FOR_DEVELOPMENT.contains(&member.name.as_str())) {
         member.assert_independent_of(FOR_DEVELOPMENT);
     }
+}
+
+/// Otherwise an edit of one store would rebuild the whole product before that store's unit tests run.
+#[test]
+fn the_tests_of_a_store_compile_neither_the_facade_nor_the_operator_nor_the_audit() {
+    let crates = crates();
+    for store in STORES {
+        let compiled = compiled_for_tests_of(store, &crates);
+        assert!(compiled.contains("fencedlock-store"), "{store}: {compiled:?}");
+        for large in [FACADE, "fencedlock-audit", "fencedlock-operator"] {
+            assert!(!compiled.contains(large), "the tests of {store} compile {large}: {compiled:?}");
+        }
+    }
+}
+
+#[test]
+fn the_testkit_depends_on_no_other_member() {
+    assert_eq!(compiled_for_tests_of("fencedlock-testkit", &crates()), BTreeSet::new());
 }
 
 #[test]
