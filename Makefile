@@ -79,17 +79,20 @@ test-gitops: ## test the health checks for Argo CD and Flux
 	@hack/deps.sh $@
 	hack/gitops-test.sh
 
+# The stores' suites run the program, which Cargo builds only for the root package's tests. So each starts with $(BUILD).
 .PHONY: test-postgres
 test-postgres: ## test on real PostgreSQL servers
 	@hack/deps.sh $@
 	@hack/build-clients.sh python migrations
 	@hack/postgres/binaries.sh newest > /dev/null
+	$(BUILD)
 	$(call SERVER_TESTS,postgres,6)
 
 .PHONY: test-postgres-all
 test-postgres-all: ## test on every supported major version of PostgreSQL
 	@hack/deps.sh $@
 	@hack/build-clients.sh python
+	$(BUILD)
 	$(TEST) --test postgres servers:: -- --include-ignored
 	for major in 14 15 16 17 18; do POSTGRES_MAJOR=$$major $(TEST) --test postgres -- shared:: --skip shared::keys:: --skip shared::tables:: || exit; done
 
@@ -97,16 +100,19 @@ test-postgres-all: ## test on every supported major version of PostgreSQL
 test-postgres-tools: ## run pg_upgrade, pg_repack, Flyway and Liquibase against a guarded database
 	@hack/deps.sh $@
 	@hack/build-clients.sh java-migrations
+	$(BUILD)
 	$(call SERVER_TESTS,postgres,2) --ignored tools::
 
 .PHONY: test-mysql
 test-mysql: ## test on real MariaDB servers
 	@hack/deps.sh $@
+	$(BUILD)
 	$(call SERVER_TESTS,mysql,4)
 
 .PHONY: test-mysql-all
 test-mysql-all: ## test pt-online-schema-change on MariaDB, and the guard and the worker libraries on MySQL 8.4 and 9.6
 	@hack/deps.sh $@
+	$(BUILD)
 	$(call SERVER_TESTS,mysql,2) --ignored
 	for version in 8.4 9.6; do \
 	  MYSQL_SERVER=$$(hack/mysql/server.sh $$version) && MYSQL_DUMP=$$(hack/mysql/server.sh $$version mysqldump) && export MYSQL_SERVER MYSQL_DUMP && \
@@ -117,6 +123,7 @@ test-mysql-all: ## test pt-online-schema-change on MariaDB, and the guard and th
 test-redis: ## test on real Redis servers
 	@hack/deps.sh $@
 	@hack/build-clients.sh redis
+	$(BUILD)
 	$(call SERVER_TESTS,redis,2)
 
 .PHONY: test-redis-all
