@@ -21,6 +21,18 @@ pub struct RolePrivilege {
     pub description: String,
     /// Whether the actor is one of the writers.
     pub is_writer: bool,
+    pub kind: PrivilegeKind,
+}
+
+/// The privileges that have a message or a fix of their own.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PrivilegeKind {
+    Superuser,
+    /// CREATEROLE, where it lets a role grant itself any other.
+    CreateRole,
+    /// TRIGGER on a table, whose name is quoted for SQL.
+    Trigger(String),
+    Other,
 }
 
 /// An indirect write path: code that runs as another role, or a write that the guard does not check.
@@ -114,9 +126,11 @@ pub fn bypasses(
 
 /// Describes a privilege that leads to all others.
 fn administration(privilege: &RolePrivilege) -> Option<String> {
-    let power = ["is a superuser", "has CREATEROLE"]
-        .into_iter()
-        .find(|power| privilege.description.starts_with(power))?;
+    let power = match privilege.kind {
+        PrivilegeKind::Superuser => "is a superuser",
+        PrivilegeKind::CreateRole => "has CREATEROLE",
+        PrivilegeKind::Trigger(_) | PrivilegeKind::Other => return None,
+    };
     Some(format!("it {power}{}", through(privilege)))
 }
 
@@ -135,7 +149,21 @@ mod tests {
     use super::*;
 
     fn privilege(actor: &str, via: &str, is_writer: bool) -> RolePrivilege {
-        RolePrivilege { actor: actor.into(), via: via.into(), description: "owns table t".into(), is_writer }
+        RolePrivilege {
+            actor: actor.into(),
+            via: via.into(),
+            description: "owns table t".into(),
+            is_writer,
+            kind: PrivilegeKind::Other,
+        }
+    }
+
+    #[test]
+    fn the_kind_of_a_privilege_makes_an_administrator() {
+        let other = privilege("eve", "dba", false);
+        assert_eq!(administration(&other), None);
+        let superuser = RolePrivilege { kind: PrivilegeKind::Superuser, ..other };
+        assert_eq!(administration(&superuser).unwrap(), "it is a superuser, through role \"dba\"");
     }
 
     #[test]

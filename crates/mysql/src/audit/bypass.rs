@@ -9,7 +9,7 @@ use fencedlock_store::{
     found_bypass::FoundBypass,
     proof::NamedLimit,
     write_access,
-    write_access::{IndirectWrite, RolePrivilege, WriteAccess},
+    write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
 use serde_json::json;
 
@@ -175,6 +175,7 @@ impl<'a> Audit<'a> {
                 via: via.to_owned(),
                 description,
                 is_writer,
+                kind: PrivilegeKind::Other,
             };
             access.privileges.extend(found.into_iter().map(privilege));
             if is_writer || !(access.trusted_roles.contains(user) || exempt.contains(user.as_str())) {

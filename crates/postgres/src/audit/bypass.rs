@@ -5,7 +5,7 @@ use fencedlock_core::{api::PostgresBoundary, util::sql::render};
 use fencedlock_store::{
     ExamineError, StoreError,
     found_bypass::FoundBypass,
-    write_access::{IndirectWrite, RolePrivilege, WriteAccess},
+    write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
 use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::{Row, types::Oid};
@@ -39,7 +39,7 @@ pub(crate) fn role_query(template: &str) -> String {
     privilege_query(template, "")
 }
 
-/// Like [`role_query`], and also fills in `@privileges@`: a query for rows of role and description.
+/// Like [`role_query`], and also fills in `@privileges@`: a query like `privileges.sql`.
 pub(crate) fn privilege_query(template: &str, privileges: &str) -> String {
     let membership = include_str!("../queries/bypass/membership.sql");
     render(template, &[("@membership@", membership), ("@logins@", LOGINS), ("@privileges@", privileges)])
@@ -51,6 +51,12 @@ pub(crate) fn role_privilege(row: &Row) -> RolePrivilege {
         via: row.get("via"),
         description: row.get("description"),
         is_writer: row.get("is_writer"),
+        kind: match row.get::<_, Option<&str>>("kind") {
+            Some("superuser") => PrivilegeKind::Superuser,
+            Some("createrole") => PrivilegeKind::CreateRole,
+            Some("trigger") => PrivilegeKind::Trigger(row.get("relation")),
+            _ => PrivilegeKind::Other,
+        },
     }
 }
 
@@ -139,11 +145,7 @@ pub(crate) fn audit_failed(error: StoreError) -> ExamineError {
 /// The statement that removes the privilege TRIGGER, which `GRANT ALL` includes. No write needs it, and an operator
 /// installs its triggers as the table's owner.
 pub(crate) fn revoke_trigger(privilege: &RolePrivilege) -> Option<String> {
-    // `privileges.sql` has quoted the table's name.
-    let table = privilege
-        .description
-        .strip_prefix("has TRIGGER on ")?
-        .strip_suffix(", and so could bypass the guard")?;
+    let PrivilegeKind::Trigger(table) = &privilege.kind else { return None };
     let grantee =
         if privilege.via == "public" { "PUBLIC".to_owned() } else { escape_identifier(&privilege.via) };
     Some(format!("REVOKE TRIGGER ON {table} FROM {grantee};"))

@@ -1,6 +1,6 @@
--- Rows (role, description) for the write privileges granted on the tables $1. Role 0 is PUBLIC. The general
+-- Rows as in privileges.sql for the write privileges granted on the tables $1. Role 0 is PUBLIC. The general
 -- bypass audit finds table owners.
-select role, 'may write to ' || oid::regclass || ' with arbitrary statements ('
+select role, null, null, 'may write to ' || oid::regclass || ' with arbitrary statements ('
   || string_agg(lower(privilege), ', ' order by privilege) || ')'
 from (
   select a.grantee, c.oid, a.privilege_type

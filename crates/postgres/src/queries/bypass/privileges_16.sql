@@ -1,7 +1,7 @@
 -- Continues privileges.sql. Since PostgreSQL 16, non-superusers may create subscriptions, which write with
 -- their owner's privileges.
 union all
-select r.oid, 'may write through a subscription, which the guard does not check'
+select r.oid, null, null, 'may write through a subscription, which the guard does not check'
 from pg_roles r
 where not r.rolsuper
   and (

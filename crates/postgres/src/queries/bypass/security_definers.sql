@@ -1,6 +1,6 @@
 -- Functions that run as a role which can bypass the guard, with a writer and another role that can use each.
 -- $1 to $4: as in privileges.sql, $5: the writers, $6: the SECURITY DEFINER functions.
-with recursive privilege(role, description) as (@privileges@),
+with recursive privilege(role, kind, relation, description) as (@privileges@),
 @membership@,
 owner as materialized (
   select distinct b.role as oid from membership b join privilege w on w.role = b.other
