@@ -22,7 +22,7 @@ use super::{
 };
 
 /// Part of the message if a lock is not fenced only because a guard that enforces has no current proof.
-pub const MAY_STILL_REFUSE: &str = "Former owners may still be refused, but that is not proven now";
+pub(crate) const MAY_STILL_REFUSE: &str = "Former owners may still be refused, but that is not proven now";
 
 /// Whether a lock is fenced, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]

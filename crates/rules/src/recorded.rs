@@ -1,12 +1,14 @@
 //! Re-evaluates a recorded status at a later time. While the operator is down, a status keeps a verdict whose
 //! proof has expired, or whose guard is gone.
+//!
+//! Some facts are stored only in the message of a condition or an Event. No other module may inspect those messages.
 
 use std::collections::BTreeMap;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, ProofSchedule, Verdict, WriteBoundary,
-        WriteBoundaryStatus,
+        BoundaryVerdict, Fenced, FencedLock, FencedLockStatus, Problem, ProofSchedule, Verdict,
+        WriteBoundary, WriteBoundaryStatus,
         conditions::{Truth, boundary as on_boundary, find, lock as on_lock, reason},
     },
     util::text::age,
@@ -156,6 +158,34 @@ pub fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
         .filter(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
+/// Whether the lock is not fenced only because a guard that enforces has no current proof.
+pub fn may_still_refuse(status: &FencedLockStatus) -> bool {
+    find(&status.conditions, on_lock::FENCED).is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE))
+}
+
+/// Adds the note on [`may_still_refuse`] to a problem. One that was read from a status may have it already.
+pub(crate) fn note_possible_refusal(problem: &mut Problem) {
+    if !problem.message.contains(MAY_STILL_REFUSE) {
+        problem.message = format!("{}. {MAY_STILL_REFUSE}", problem.message);
+    }
+}
+
+/// Whether the conditions report the same lapse of a Lease as `message`, which names the holder and its last renewal.
+pub(crate) fn reports_lapse(conditions: &[Condition], message: &str) -> bool {
+    find(conditions, on_lock::LEASE_RENEWED)
+        .is_some_and(|condition| Truth::of(&condition.status) == Truth::False && condition.message == message)
+}
+
+/// Splits an Event's note into a leading change such as "Unproven → Enforced: ", which may be empty, and its first
+/// cause, without the count of the others.
+pub fn change_and_cause(mut note: &str) -> (&str, &str) {
+    while let Some((first, _)) = note.strip_suffix(" more)").and_then(|rest| rest.rsplit_once(" (and ")) {
+        note = first;
+    }
+    let end = note.find(": ").filter(|&end| note[..end].contains(" → "));
+    note.split_at(end.map_or(0, |end| end + ": ".len()))
+}
+
 type Expiry = (BoundaryVerdict, &'static str, String);
 
 /// The verdict of a boundary after a [`Withdrawal`], which its lock's status may not show.
@@ -199,4 +229,22 @@ fn expiry_by_default(proven_at: Timestamp, now: Timestamp) -> Option<Expiry> {
         );
         (BoundaryVerdict::Unproven, reason::PROOF_EXPIRED, message)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_event_is_split_into_its_change_and_its_first_cause() {
+        for (note, expected) in [
+            (
+                "Enforced → Unproven: db: down (and 1 more) (and 2 more)",
+                ("Enforced → Unproven: ", "db: down"),
+            ),
+            ("db: a → b", ("", "db: a → b")),
+        ] {
+            assert_eq!(change_and_cause(note), expected);
+        }
+    }
 }

@@ -5,15 +5,16 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_core::{
     api::{
         Fenced, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt, Verdict,
-        conditions::{find, lock as on_lock, reason},
+        conditions::reason,
     },
     util::text::{age, printable},
 };
 use fencedlock_rules::{
     coverage::catch_all,
-    fenced::{MAY_STILL_REFUSE, admits_stale_writes},
+    fenced::admits_stale_writes,
     problems, readiness,
     readiness::{Readiness, ReadinessInput},
+    recorded,
 };
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -98,7 +99,6 @@ pub(super) fn readiness(
 
 /// Says whether the lock's data is protected.
 pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'static str {
-    let fenced = find(&status.conditions, on_lock::FENCED).map_or("", |condition| &condition.message);
     let is_outdated = details.notes.iter().any(|note| note.is_outage)
         || status.observed_generation != details.lock.metadata.generation;
     match (status.verdict, status.fenced) {
@@ -133,7 +133,7 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         (_, Some(Fenced::Yes | Fenced::Partly)) => {
             "The data is only partly protected: a guard refuses former owners, but gaps remain."
         }
-        _ if fenced.contains(MAY_STILL_REFUSE) => {
+        _ if recorded::may_still_refuse(status) => {
             "The data is NOT proven to be protected, although former owners may still be refused."
         }
         _ => "The data is NOT protected: nothing is known to refuse a former owner.",

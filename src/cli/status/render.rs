@@ -375,23 +375,12 @@ fn events(events: &[Event], printed: &mut PrintedMessages, now: Timestamp) -> St
     let width = events.iter().map(|e| reason(e).chars().count()).max().unwrap_or_default().max(16);
     for e in events {
         let when = e.event_time.as_ref().map_or_else(|| "?".into(), |t| format!("{} ago", age(t.0, now)));
-        let (change, details) = split_change(without_count(e.note.as_deref().unwrap_or_default()));
+        let (change, details) = recorded::change_and_cause(e.note.as_deref().unwrap_or_default());
+        // The change is always printed, because "(as above)" could mean another one.
         let (change, details) = (printable(change), printed.deduplicate(details));
         let _ = writeln!(text, "  {when:<9}{:<width$}  {change}{details}", reason(e));
     }
     text
-}
-
-/// Splits off a leading "Unproven → Enforced: ". It is always printed, because "(as above)" could mean another change.
-fn split_change(note: &str) -> (&str, &str) {
-    let end = note.find(": ").filter(|&end| note[..end].contains(" → "));
-    note.split_at(end.map_or(0, |end| end + ": ".len()))
-}
-
-/// An Event names the first cause and counts the others. The list of problems has those that remain.
-fn without_count(note: &str) -> &str {
-    let counted = note.strip_suffix(" more)").and_then(|rest| rest.rsplit_once(" (and "));
-    counted.map_or(note, |(first, _)| without_count(first))
 }
 
 fn indent(text: &str) -> String {

@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         WriteBoundary,
-        conditions::{Finding, Truth, boundary as on_boundary, find, is_false, lock as on_lock, reason},
+        conditions::{Finding, Truth, boundary as on_boundary, find, lock as on_lock, reason},
         kinds::BoundaryTypeExt,
     },
     epoch::term::LeaseView,
@@ -12,7 +12,7 @@ use fencedlock_core::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use crate::evidence::Evidence;
+use crate::{evidence::Evidence, recorded::reports_lapse};
 
 /// What this process knows about a boundary's store. `None` means that it has no result yet.
 #[derive(Clone, Debug, Default)]
@@ -109,10 +109,8 @@ pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) 
          another candidate takes over: check that one is running",
         shorten(holder.as_str(), 80)
     );
-    // The message identifies the renewal, so a process that has only just started keeps the recorded finding.
-    let is_recorded = is_false(before, on_lock::LEASE_RENEWED)
-        && find(before, on_lock::LEASE_RENEWED).is_some_and(|condition| condition.message == stopped);
-    Some(if has_lapsed || is_recorded {
+    // A process that has only just started keeps the recorded finding.
+    Some(if has_lapsed || reports_lapse(before, &stopped) {
         Finding::new(on_lock::LEASE_RENEWED, false, reason::RENEWALS_STOPPED, stopped)
     } else {
         Finding::new(on_lock::LEASE_RENEWED, true, reason::RENEWING, "the holder renews its Lease")

@@ -11,7 +11,7 @@ use fencedlock_core::{
 use serde_json::json;
 
 use super::list::{self, Urgency, urgency};
-use crate::{fenced::MAY_STILL_REFUSE, recorded};
+use crate::recorded;
 
 /// A shorter suffix, as in `worker_1`, is part of the holder's name.
 const MIN_RANDOM_SUFFIX: usize = 8;
@@ -47,12 +47,8 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
         let entry = status.boundaries.iter().find(|entry| problem.boundary.as_ref() == Some(&entry.name));
         entry.is_some_and(|entry| entry.verdict == Some(BoundaryVerdict::Violated))
     });
-    let may_still_refuse = find(&status.conditions, on_lock::FENCED)
-        .is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE));
-    if let Some(first) =
-        problems.first_mut().filter(|first| may_still_refuse && !first.message.contains(MAY_STILL_REFUSE))
-    {
-        first.message = format!("{}. {MAY_STILL_REFUSE}", first.message);
+    if let Some(first) = problems.first_mut().filter(|_| recorded::may_still_refuse(status)) {
+        recorded::note_possible_refusal(first);
     }
     problems
 }
