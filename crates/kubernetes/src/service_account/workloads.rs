@@ -14,17 +14,26 @@ pub(super) fn of(pod: &Pod) -> Option<String> {
     if pod.metadata.deletion_timestamp.is_some() {
         return None;
     }
-    let owner = workload(&pod.metadata).unwrap_or_else(|| NO_CONTROLLER.to_owned());
-    let (name, suffix) = owner.rsplit_once('-').unwrap_or_default();
+    let owner = pod.owner_references().first();
+    let kind = owner.map(|owner| owner.kind.as_str());
+    let (name, suffix) = owner.and_then(|owner| owner.name.rsplit_once('-')).unwrap_or_default();
     let is_schedule = suffix.len() >= MIN_SCHEDULE_DIGITS && suffix.bytes().all(|byte| byte.is_ascii_digit());
-    if let Some(name) = name.strip_prefix("Job ").filter(|_| is_schedule) {
+    if kind == Some("Job") && is_schedule {
         return Some(format!("CronJob {name}"));
     }
-    let is_rollout = pod.labels().get("rollouts-pod-template-hash").is_some_and(|hash| hash == suffix);
-    let rollout =
-        name.strip_prefix("ReplicaSet ").filter(|_| is_rollout).map(|name| format!("Rollout {name}"));
     let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
-    (!matches!(phase, Some("Succeeded" | "Failed"))).then(|| rollout.unwrap_or_else(|| owner.clone()))
+    if matches!(phase, Some("Succeeded" | "Failed")) {
+        return None;
+    }
+    let is_suffix =
+        |label: &str| !name.is_empty() && pod.labels().get(label).is_some_and(|hash| hash == suffix);
+    if kind == Some("ReplicaSet")
+        && is_suffix("rollouts-pod-template-hash")
+        && !is_suffix("pod-template-hash")
+    {
+        return Some(format!("Rollout {name}"));
+    }
+    Some(workload(&pod.metadata).unwrap_or_else(|| NO_CONTROLLER.to_owned()))
 }
 
 #[cfg(test)]

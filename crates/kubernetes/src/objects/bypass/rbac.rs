@@ -30,6 +30,7 @@ const CACHE_TTL: Duration = Duration::from_secs(10);
 struct ResolvedBinding {
     /// The binding's namespace; `None` for a ClusterRoleBinding.
     namespace: Option<String>,
+    name: String,
     /// The binding's display name.
     source: String,
     subjects: Vec<Subject>,
@@ -255,6 +256,7 @@ fn cluster_scope(roles: Vec<ClusterRole>, bindings: Vec<ClusterRoleBinding>) -> 
         let source = source("ClusterRoleBinding", None, &binding.name_any());
         Some(ResolvedBinding {
             namespace: None,
+            name: binding.name_any(),
             source,
             subjects: subjects(binding.subjects.as_ref(), ""),
             rules: Arc::clone(given),
@@ -280,6 +282,7 @@ fn namespace_scope(
         let subjects = subjects(binding.subjects.as_ref(), namespace);
         Some(ResolvedBinding {
             namespace: Some(namespace.to_owned()),
+            name: binding.name_any(),
             source,
             subjects,
             rules: given(&binding.role_ref)?,
@@ -292,12 +295,12 @@ fn snapshot(grants: Vec<ResolvedBinding>) -> Rbac {
     let named = |predicate: &dyn Fn(&str) -> bool| -> BTreeSet<Subject> {
         grants
             .iter()
-            .filter(|grant| grant.namespace.is_none() && predicate(&grant.source))
+            .filter(|grant| grant.namespace.is_none() && predicate(&grant.name))
             .flat_map(|grant| grant.subjects.clone())
             .collect()
     };
-    let admins = named(&|source| source == "ClusterRoleBinding \"cluster-admin\"");
-    let controllers = named(&|source| source.starts_with("ClusterRoleBinding \"system:controller:"));
+    let admins = named(&|name| name == "cluster-admin");
+    let controllers = named(&|name| name.starts_with("system:controller:"));
     // Only the kube-system accounts of such a binding are built-in controllers.
     let is_built_in = |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
     let built_in_controllers = controllers.into_iter().filter(is_built_in).collect();
