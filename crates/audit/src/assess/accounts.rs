@@ -123,7 +123,7 @@ impl<'a> AccountDeclaration<'a> {
                 .wrong_account(workers)
                 .or_else(|| shared(&account, "elections", &usage.elections))
                 .or_else(|| shared(&account, "locks", locks))
-                .or_else(|| shared(&account, "workloads", &lasting(&usage.workloads))),
+                .or_else(|| shared(&account, "workloads", &usage.lasting)),
             limits,
             has_delegated_effects: has_external && !effects.is_empty(),
             findings: controller::check(self.spec, &self.account.0, &controllers, &usage.workloads),
@@ -187,14 +187,6 @@ impl FencedAccount {
         }
         evaluation
     }
-}
-
-/// The workloads that the operator would count at any time. A Job ends, and single pods may be replicas.
-fn lasting(workloads: &[String]) -> BTreeSet<String> {
-    let is_lasting = |workload: &&String| {
-        matches!(workload.split_once(' '), Some(("Deployment" | "StatefulSet" | "DaemonSet" | "CronJob", _)))
-    };
-    workloads.iter().filter(is_lasting).cloned().collect()
 }
 
 /// Reports an account with more than one of `items`, which `plural` describes.

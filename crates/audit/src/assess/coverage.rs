@@ -16,7 +16,7 @@ use fencedlock_rules::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
-use crate::inventory::Inventory;
+use crate::inventory::{Inventory, leases::LeaseTransitions};
 
 /// What the guards cover, where that is known, by namespace and name.
 #[derive(Debug, Default)]
@@ -27,6 +27,7 @@ pub struct Coverages {
     pub locks: ByName<Fencing>,
     warnings: ByName<Vec<Condition>>,
     problems: ByName<Vec<Problem>>,
+    pub(crate) transitions: LeaseTransitions,
 }
 
 impl Coverages {
@@ -82,6 +83,7 @@ impl Coverages {
         self.locks.extend(other.locks);
         self.warnings.extend(other.warnings);
         self.problems.extend(other.problems);
+        self.transitions.extend(other.transitions);
     }
 
     /// The results that the operator recorded.
@@ -109,6 +111,7 @@ impl Coverages {
             locks: ByName::new(),
             warnings: warnings.collect(),
             problems,
+            transitions: LeaseTransitions::new(),
         }
     }
 

@@ -100,6 +100,7 @@ impl AuditInput {
             assess_boundary(name, boundary, &index, options, &mut result.findings);
         }
         coverages.locks = fencings;
+        coverages.transitions = inventory.lease_transitions();
         let mut declared = Declarations::default();
         for ((namespace, _), lock) in &locks {
             declared.add(namespace, lock.lease.as_deref(), lock.workloads.as_deref());

@@ -14,7 +14,7 @@ use super::{
     declarations::Declarations,
     detected_lock::{DetectedLock, LockMechanism},
     disjoint_locks, elections,
-    leases::{self, LeaseSummary},
+    leases::{self, LeaseSummary, LeaseTransitions},
     permissions, related,
     run_command::RunLock,
     sharing,
@@ -113,6 +113,13 @@ impl Inventory {
             InventoryFact::Config(config) => self.configs.add(config),
             InventoryFact::Lease(lease) => self.leases.push(lease),
         }
+    }
+
+    /// If a Lease occurs twice, the first one counts.
+    pub(crate) fn lease_transitions(&self) -> LeaseTransitions {
+        let count =
+            |lease: &LeaseSummary| Some((lease.id().clone(), u64::try_from(lease.usage.transitions).ok()?));
+        self.leases.iter().rev().filter_map(count).collect()
     }
 
     /// Indexes the workloads' ServiceAccounts.

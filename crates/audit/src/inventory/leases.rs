@@ -1,5 +1,7 @@
 //! The Leases in manifests or in a cluster that applications use as locks.
 
+use std::collections::BTreeMap;
+
 use fencedlock_catalog::findings::{
     Finding,
     leases::LeaseUse,
@@ -10,12 +12,15 @@ use serde_json::Value;
 
 use super::detected_lock::{DetectedLock, LockMechanism};
 
+/// How often each Lease has changed its holder.
+pub(crate) type LeaseTransitions = BTreeMap<ObjectId, u64>;
+
 /// A Lease that an application uses as a lock.
 #[derive(Clone, Debug)]
 pub struct LeaseSummary {
     id: ObjectId,
     pub(crate) place: SourceLocation,
-    usage: LeaseUse,
+    pub(super) usage: LeaseUse,
     /// The owning object, if known, such as `Deployment web`.
     pub owner: Option<String>,
     suppressions: Vec<Suppression>,

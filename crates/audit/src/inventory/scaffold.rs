@@ -42,7 +42,7 @@ pub(crate) fn manifests_with_boundaries(
     site_namespace: &str,
 ) -> String {
     let workers = inventory.workers();
-    let locks = UndeclaredLock::all(detected, sites);
+    let locks = UndeclaredLock::all(detected, sites, &inventory.lease_transitions());
     let in_both: Vec<_> =
         locks.iter().filter(|lock| !lock.detected.is_empty() && !lock.sites.is_empty()).collect();
     let mut text = String::new();

@@ -5,13 +5,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use fencedlock_catalog::{
-    findings::{leases, object::SourceLocation},
-    systems::Risk,
-};
+use fencedlock_catalog::{findings::object::SourceLocation, systems::Risk};
 
 use super::{
     detected_lock::{DetectedLock, LockMechanism},
+    leases::LeaseTransitions,
     release::is_release,
 };
 use crate::source::LockSite;
@@ -22,6 +20,8 @@ pub(crate) struct UndeclaredLock<'a> {
     /// The workloads and Leases.
     pub(crate) detected: Vec<&'a DetectedLock>,
     pub(crate) sites: Vec<&'a LockSite>,
+    /// How often the lock's Lease has changed its holder.
+    pub(crate) transitions: Option<u64>,
 }
 
 /// The store, namespace and name of a detected lock. A singleton has no store.
@@ -40,13 +40,19 @@ fn identity(lock: &DetectedLock) -> (Option<&str>, Option<&str>, Option<&str>) {
 
 impl<'a> UndeclaredLock<'a> {
     /// The most dangerous lock comes first.
-    pub(crate) fn all(detected: &'a [DetectedLock], sites: &'a [LockSite]) -> Vec<Self> {
+    pub(crate) fn all(
+        detected: &'a [DetectedLock],
+        sites: &'a [LockSite],
+        transitions: &LeaseTransitions,
+    ) -> Vec<Self> {
         let mut in_manifests: BTreeMap<_, Self> = BTreeMap::new();
         for lock in detected {
             let (store, namespace, name) = identity(lock);
             // Outside Kubernetes, equal names can be in different servers.
             let object = (namespace.is_none() || name.is_none()).then_some(&lock.object);
-            in_manifests.entry((store, namespace, name, object)).or_default().detected.push(lock);
+            let group = in_manifests.entry((store, namespace, name, object)).or_default();
+            group.detected.push(lock);
+            group.transitions = group.transitions.or_else(|| transitions.get(&lock.object).copied());
         }
         let mut in_source: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for site in sites.iter().filter(|site| site.declared_by.is_none()) {
@@ -58,7 +64,7 @@ impl<'a> UndeclaredLock<'a> {
             let is_only = || in_source.keys().filter(|(other, _)| other == store).nth(1).is_none();
             let same = same_lock(&locks, sites[0], is_only);
             if same.is_empty() {
-                unmatched.push(Self { detected: Vec::new(), sites: sites.clone() });
+                unmatched.push(Self { sites: sites.clone(), ..Self::default() });
             }
             for index in same {
                 locks[index].sites.extend(sites);
@@ -66,12 +72,7 @@ impl<'a> UndeclaredLock<'a> {
         }
         locks.append(&mut unmatched);
         locks.sort_by_cached_key(|lock| {
-            (
-                lock.risk(),
-                Reverse(lock.transitions()),
-                Reverse(lock.sites.len()),
-                lock.places().next().cloned(),
-            )
+            (lock.risk(), Reverse(lock.transitions), Reverse(lock.sites.len()), lock.places().next().cloned())
         });
         locks
     }
@@ -101,14 +102,6 @@ impl<'a> UndeclaredLock<'a> {
     pub(crate) fn risk(&self) -> Risk {
         let in_source = self.sites.iter().map(|site| site.api.risk).min();
         in_source.unwrap_or_else(|| self.store().map_or(Risk::Singleton, Risk::of_store))
-    }
-
-    /// How often a cluster's Lease has changed its holder.
-    pub(crate) fn transitions(&self) -> Option<u64> {
-        self.detected.iter().find_map(|lock| match &lock.form {
-            LockMechanism::Lease { seen } => leases::transitions(seen),
-            _ => None,
-        })
     }
 
     /// The sites, and then the manifests.

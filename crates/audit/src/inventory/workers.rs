@@ -22,6 +22,8 @@ use super::{
 pub(crate) struct AccountUsage {
     /// Their kinds and names, excluding objects that another workload owns.
     pub(crate) workloads: Vec<String>,
+    /// Those that the operator would count at any time. A Job ends, and single pods may be replicas.
+    pub(crate) lasting: BTreeSet<String>,
     pub images: Vec<String>,
     /// Descriptions of the elections that are known to be distinct.
     pub elections: BTreeSet<String>,
@@ -61,7 +63,11 @@ impl<'a> WorkerAccounts<'a> {
             let usage = workers.usage.entry(account.clone()).or_default();
             // A custom resource without a pod template does not show its account.
             let is_listed = !workload.is_owned && !workload.images.is_empty();
-            usage.workloads.extend(is_listed.then(|| format!("{} {}", id.kind, id.name)));
+            let listed = is_listed.then(|| format!("{} {}", id.kind, id.name));
+            if matches!(&*id.kind, "Deployment" | "StatefulSet" | "DaemonSet" | "CronJob") {
+                usage.lasting.extend(listed.clone());
+            }
+            usage.workloads.extend(listed);
             usage.images.extend_from_slice(&workload.images);
             let elections = elections::detect(workload, configs, &lease_permissions).elections;
             let has_several = elections.len() > 1;
@@ -85,8 +91,12 @@ impl<'a> WorkerAccounts<'a> {
     }
 
     pub(crate) fn usage(&self, account: &AccountKey) -> &AccountUsage {
-        static UNUSED: AccountUsage =
-            AccountUsage { workloads: Vec::new(), images: Vec::new(), elections: BTreeSet::new() };
+        static UNUSED: AccountUsage = AccountUsage {
+            workloads: Vec::new(),
+            lasting: BTreeSet::new(),
+            images: Vec::new(),
+            elections: BTreeSet::new(),
+        };
         self.usage.get(account).unwrap_or(&UNUSED)
     }
 

@@ -298,7 +298,7 @@ pub(crate) fn render(
         findings: result.findings.iter().map(|found| finding(found, coverages)).collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
         source_locks: survey.sites.iter().map(|site| source_lock(site, survey.stores)).collect(),
-        undeclared_locks: UndeclaredLock::all(&result.unclassified, &survey.sites)
+        undeclared_locks: UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
             .iter()
             .map(undeclared_lock)
             .collect(),
@@ -409,7 +409,7 @@ fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
         r#type: lock.kind(),
         risk: lock.risk(),
         why: undeclared::describe(lock.risk()).1,
-        transitions: lock.transitions(),
+        transitions: lock.transitions,
         sites: lock.sites.iter().filter_map(|site| location(&site.place)).collect(),
         objects: objects.into_iter().map(object).collect(),
     }

@@ -59,7 +59,7 @@ pub fn write(
     survey: &Survey,
     terminal: &TerminalStyle<'_>,
 ) -> io::Result<()> {
-    let undeclared = undeclared::list(result, survey);
+    let undeclared = undeclared::list(result, coverages, survey);
     let unread = survey.unread(result);
     if !result.locks.is_empty() {
         writeln!(out, "{}", verdicts(result, coverages, terminal.width))?;

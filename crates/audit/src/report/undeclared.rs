@@ -12,7 +12,7 @@ use fencedlock_core::{
 };
 
 use crate::{
-    assess::{survey::Survey, verdicts::Assessment},
+    assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
     inventory::{LockMechanism, UndeclaredLock, is_undeclared},
 };
 
@@ -29,7 +29,7 @@ pub(super) struct Listed<'a> {
 }
 
 /// The undeclared locks by danger, with the suppressed ones and those in the baseline last.
-pub(super) fn list<'a>(result: &'a Assessment, survey: &'a Survey) -> Vec<Listed<'a>> {
+pub(super) fn list<'a>(result: &'a Assessment, coverages: &Coverages, survey: &'a Survey) -> Vec<Listed<'a>> {
     let mut excuses: HashMap<_, Option<&str>> = HashMap::new();
     for found in result.findings.iter().filter(|found| is_undeclared(found.finding.rule)) {
         let excuse = found.excused.as_ref().map(|excuse| match excuse {
@@ -47,8 +47,10 @@ pub(super) fn list<'a>(result: &'a Assessment, survey: &'a Survey) -> Vec<Listed
         let excuse = keys.map(|key| excuses.get(&key).copied().unwrap_or(Some("rule off"))).min().flatten();
         Listed { lock, excuse }
     };
-    let mut locks: Vec<_> =
-        UndeclaredLock::all(&result.unclassified, &survey.sites).into_iter().map(listed).collect();
+    let mut locks: Vec<_> = UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
+        .into_iter()
+        .map(listed)
+        .collect();
     locks.sort_by_key(|listed| listed.excuse.is_some());
     locks
 }
@@ -93,7 +95,7 @@ pub(super) fn rows(Listed { lock, excuse }: &Listed<'_>, verbose: bool) -> Vec<V
     uses.dedup();
     let name = lock.name().unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
     let notes =
-        lock.transitions().map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
+        lock.transitions.map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
     let risk: Vec<_> =
         [Some(describe(lock.risk()).0), notes.as_deref(), *excuse].into_iter().flatten().collect();
     let mut head = [shorten(&name, MAX_NAME_LEN), lock.kind(), risk.join(", ")];

@@ -11,7 +11,8 @@ use crate::systems::catalog;
 #[derive(Clone, Debug)]
 pub struct LeaseUse {
     pub holder: String,
-    transitions: i64,
+    /// `spec.leaseTransitions`.
+    pub transitions: i64,
     created: Option<Timestamp>,
     /// The owning object, if known, such as `Deployment web`.
     pub owner: Option<String>,
@@ -67,11 +68,6 @@ impl LeaseUse {
         );
         format!("{holder}{owner}{since}{transitions}")
     }
-}
-
-/// The number of transitions in a Lease's [description](LeaseUse::describe).
-pub fn transitions(description: &str) -> Option<u64> {
-    description.rsplit(' ').nth(1)?.parse().ok()
 }
 
 /// The finding for a Lease without a FencedLock, from its [description](LeaseUse::describe).
