@@ -5,8 +5,14 @@ use std::{
     io,
 };
 
-use fencedlock_catalog::findings::object::{LocatedFinding, ObjectId};
-use fencedlock_core::{api::Verdict, util::text::plural};
+use fencedlock_catalog::findings::{
+    Finding,
+    object::{LocatedFinding, ObjectId},
+};
+use fencedlock_core::{
+    api::{OwnerGrant, Verdict},
+    util::text::plural,
+};
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -18,9 +24,12 @@ use super::{
     lock::{self, PageContext},
     overview::{Section, headline},
 };
-use crate::assess::{
-    coverage::Coverages,
-    input::{Assessment, EvaluatedLock},
+use crate::{
+    assess::{
+        coverage::Coverages,
+        input::{Assessment, EvaluatedLock},
+    },
+    rules::lock::is_verdict_rule,
 };
 
 /// The maximum number of locks, and of findings per category, on one served page.
@@ -125,7 +134,7 @@ fn partition_findings<'a>(
     assessment: &'a Assessment,
     filter: &Filter,
 ) -> (HashMap<&'a ObjectId, &'a LocatedFinding>, Vec<&'a LocatedFinding>) {
-    let non_compliant: HashMap<_, _> = assessment
+    let mut unmatched: HashMap<_, _> = assessment
         .locks
         .iter()
         .filter(|lock| Section::for_lock(lock) != Section::Other)
@@ -134,14 +143,36 @@ fn partition_findings<'a>(
     let mut by_lock = HashMap::new();
     let mut others = Vec::new();
     for located in &assessment.findings {
-        let message = &located.finding.message;
-        if non_compliant.get(&located.object).is_some_and(|lock| lock.judged.message.starts_with(message)) {
-            by_lock.entry(&located.object).or_insert(located);
-        } else if located.excused.is_none() && filter.matches_finding(&located.object, message) {
+        let LocatedFinding { object, finding, .. } = located;
+        let is_cause = unmatched.get(object).is_some_and(|lock| is_cause_of_verdict(lock, finding));
+        // A verdict describes only its first cause.
+        let lock = if is_cause { unmatched.remove(object) } else { None };
+        // A card shows the verdict's message, so a finding that adds advice or an environment stays in the list.
+        if lock.is_some_and(|lock| finding.message.len() <= lock.judged.message.len()) {
+            by_lock.insert(object, located);
+        } else if located.excused.is_none() && filter.matches_finding(object, &finding.message) {
             others.push(located);
         }
     }
     (by_lock, others)
+}
+
+fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &Finding) -> bool {
+    if !is_verdict_rule(&lock.judged, finding.rule) {
+        return false;
+    }
+    let boundary = lock.boundaries.iter().find(|boundary| *boundary.name == *finding.about);
+    match boundary.and_then(|boundary| boundary.judged) {
+        // One rule covers most reasons for a missing proof. A stopped owner takes precedence over all of them.
+        Some((_, _, reason)) if lock.judged.verdict == Verdict::Unproven => {
+            let owner = lock.ownership.as_ref().and_then(|ownership| ownership.owner.as_ref());
+            let is_stopped =
+                owner.is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked));
+            reason == lock.judged.reason && !is_stopped
+        }
+        // A missing class takes precedence over other invalid fields, and has a rule of its own.
+        _ => lock.class.is_some() || matches!(finding.about.as_str(), "spec" | "spec.class"),
+    }
 }
 
 fn pagination(filter: &Filter, total: usize, offset: usize) -> Markup {

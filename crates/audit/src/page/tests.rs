@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, env, fs};
 
-use fencedlock_catalog::findings::object::SourceLocation;
+use fencedlock_catalog::findings::object::{LocatedFinding, SourceLocation};
 use fencedlock_rules::drill;
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
@@ -213,6 +213,17 @@ fn page_lists_problems_first() {
             rest.find(expected).unwrap_or_else(|| panic!("{expected:?} is missing, or too early in\n{page}"));
         rest = &rest[at..];
     }
+}
+
+#[test]
+fn a_finding_joins_its_lock_by_rule_whatever_its_words() {
+    let mut assessment = assess(&cluster(), true);
+    let is_violation = |found: &&mut LocatedFinding| {
+        found.finding.rule.id == "boundary-violated" && &*found.object.name == "invoice-run"
+    };
+    assessment.findings.iter_mut().find(is_violation).unwrap().finding.message = "reworded".into();
+    let page = page(&assessment, "", PageMode::File);
+    assert!(!page.contains("reworded") && page.contains("fencedlock status invoice-run -n shop"), "{page}");
 }
 
 /// The headline reports the most severe state, and never describes an unenforced lock as enforced.

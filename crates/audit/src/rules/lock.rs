@@ -15,7 +15,7 @@ use fencedlock_core::api::{
     kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
 };
 use fencedlock_rules::{
-    lock::{BoundaryLookup, RequiredBoundary},
+    lock::{BoundaryLookup, LockEvaluation, RequiredBoundary},
     schema::FieldError,
 };
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub struct LockRuleInput<'a> {
     /// The declaration.
     pub spec: &'a FencedLockSpec,
     /// The result of evaluating the lock: its verdict, with the reason and message.
-    pub judged: &'a fencedlock_rules::lock::LockEvaluation,
+    pub judged: &'a LockEvaluation,
     /// The required boundaries.
     pub boundaries: &'a [RequiredBoundary],
     /// The names and specs of the required boundaries that could be parsed.
@@ -101,22 +101,37 @@ pub fn field_finding(error: &FieldError, object: &Value) -> Finding {
 /// Returns the finding for a verdict that is not compliant.
 fn verdict_finding(lock: &LockRuleInput<'_>) -> Option<Finding> {
     let evaluation = lock.judged;
-    let rule: &Rule = match (evaluation.verdict, evaluation.reason) {
+    let rule = match verdict_rule(evaluation)? {
+        rule if *rule == rule::CRITICAL_LOCK_WITHOUT_BOUNDARY => return Some(without_boundary(lock)),
+        rule if *rule == rule::UNORDERED_COORDINATOR => unordered_token_rule(lock.spec),
+        rule => rule,
+    };
+    Some(soften_pending(lock, evaluation.reason, rule.finds("", &evaluation.message)))
+}
+
+/// Whether `rule` is the one that reports a lock's verdict.
+pub(crate) fn is_verdict_rule(evaluation: &LockEvaluation, rule: &Rule) -> bool {
+    let names_token = *rule == rule::RANDOM_ID_AS_TOKEN || *rule == rule::CLIENT_TIMESTAMP_AS_TOKEN;
+    verdict_rule(evaluation) == Some(if names_token { &rule::UNORDERED_COORDINATOR } else { rule })
+}
+
+/// The rule for a verdict that is not compliant. One rule stands for all kinds of unordered token.
+fn verdict_rule(evaluation: &LockEvaluation) -> Option<&'static Rule> {
+    Some(match (evaluation.verdict, evaluation.reason) {
         (Verdict::NotRequired | Verdict::RiskAccepted | Verdict::Enforced, _) => return None,
         (Verdict::Unproven, reason) => unproven_rule(reason),
         (Verdict::Violated, _) => &rule::BOUNDARY_VIOLATED,
-        (_, reason::NO_BOUNDARY_REGISTERED) => return Some(without_boundary(lock)),
+        (_, reason::NO_BOUNDARY_REGISTERED) => &rule::CRITICAL_LOCK_WITHOUT_BOUNDARY,
         (_, reason::BOUNDARY_MISSING) => &rule::BOUNDARY_MISSING,
         (_, reason::CANNOT_ENFORCE) => &rule::RECEIVER_CANNOT_ENFORCE,
         (_, reason::RISK_ACCEPTANCE_EXPIRED) => &rule::RISK_ACCEPTANCE_EXPIRED,
         (_, reason::CONTRACT_TOO_WEAK) => &rule::CONTRACT_TOO_WEAK,
         (_, reason::LEASE_SHARED) => &rule::SHARED_LEASE,
         (_, reason::COORDINATOR_GETS_NO_GRANTS) => &rule::EXTERNAL_COORDINATOR_WITH_GUARD,
-        (_, reason::TOKEN_NOT_ORDERED) => unordered_token_rule(lock.spec),
+        (_, reason::TOKEN_NOT_ORDERED) => &rule::UNORDERED_COORDINATOR,
         (_, reason::BOUNDARY_INVALID) => &rule::BOUNDARY_INVALID,
         _ => &rule::FIELD_INVALID,
-    };
-    Some(soften_pending(lock, evaluation.reason, rule.finds("", &evaluation.message)))
+    })
 }
 
 fn unproven_rule(reason: &str) -> &'static Rule {
