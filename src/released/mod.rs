@@ -17,6 +17,7 @@ mod error;
 mod evidence;
 #[cfg(feature = "operator")]
 pub(crate) mod ledger;
+mod lock_conditions;
 #[cfg(feature = "operator")]
 mod lock_snapshot;
 #[cfg(feature = "operator")]

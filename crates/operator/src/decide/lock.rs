@@ -24,9 +24,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     boundary, conditions,
-    conditions::{
-        ActivationState, ExternalOwnership, LockFacts, OwnerFacts, Ownership, health, lock::lock_with_fencing,
-    },
+    conditions::{ActivationState, ExternalOwnership, LockFacts, OwnerFacts, Ownership, health},
     evidence::LockState,
     fenced,
     fenced::{BoundaryFencing, Fencing},
@@ -359,8 +357,7 @@ fn next_status(
         not_carried_out: ineffective_revocation(observed, decision),
         generation: observed.lock.metadata.generation,
     };
-    let (mut conditions, stalls_at) =
-        lock_with_fencing(&facts, Some(fencing), &before.conditions, observed.now);
+    let (mut conditions, stalls_at) = conditions::lock(&facts, fencing, &before.conditions, observed.now);
     conditions.extend(merge(&before.conditions, health.clone(), facts.generation, observed.now));
     let owner_epoch = decision.recorded().map(OwnerRecord::epoch);
     let mut status = FencedLockStatus {

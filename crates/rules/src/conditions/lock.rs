@@ -19,20 +19,10 @@ use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup};
 /// Time that a bad verdict must persist before `rollout: Block` reports the rollout as failed.
 pub const STALL_AFTER: SignedDuration = SignedDuration::from_secs(60);
 
-/// Merges a lock's current conditions, except `Fenced`, into `before`. Also returns the time at which
-/// `Stalled` becomes true.
+/// Merges a lock's current conditions into `before`. Also returns the time at which `Stalled` becomes true.
 pub fn lock(
     facts: &LockFacts<'_>,
-    before: &[Condition],
-    now: Timestamp,
-) -> (Vec<Condition>, Option<Timestamp>) {
-    lock_with_fencing(facts, None, before, now)
-}
-
-/// Like [`lock()`], with the `Fenced` condition.
-pub fn lock_with_fencing(
-    facts: &LockFacts<'_>,
-    fencing: Option<&Fencing>,
+    fencing: &Fencing,
     before: &[Condition],
     now: Timestamp,
 ) -> (Vec<Condition>, Option<Timestamp>) {
@@ -44,8 +34,7 @@ pub fn lock_with_fencing(
         facts.judgement.reason,
         &facts.judgement.message,
     ));
-    findings.extend([registered(facts), enforced(facts)]);
-    findings.extend(fencing.map(Fencing::condition));
+    findings.extend([registered(facts), enforced(facts), fencing.condition()]);
     findings.extend([facts.epoch_active.clone(), epoch_monotonic(facts)]);
     findings.push(Finding::new(
         on_lock::OWNER_UNIQUE,
@@ -265,6 +254,10 @@ mod tests {
         OwnerUnique { status: Truth::Unknown, reason: reason::NOBODY, message: "nobody".into() }
     }
 
+    fn fencing() -> Fencing {
+        Fencing::no(reason::OBSERVING, "m")
+    }
+
     fn owned_by(standing: &GrantOutcome) -> OwnerFacts<'_> {
         OwnerFacts {
             coordinator: "a",
@@ -312,10 +305,11 @@ mod tests {
         for verdict in [Verdict::Invalid, Verdict::Violated, Verdict::Unenforced, Verdict::Unproven] {
             let evaluation = evaluation(verdict);
             let owner = owner();
-            let (first, until) = lock(&facts(&evaluation, Rollout::Report, &owner, 1), &[], at(0));
+            let (first, until) =
+                lock(&facts(&evaluation, Rollout::Report, &owner, 1), &fencing(), &[], at(0));
             assert_eq!(status(&first, on_lock::READY), Some("True"), "{verdict:?}");
             assert_eq!(status(&first, on_lock::STALLED), None);
-            assert_eq!(first.len(), 7, "all but Stalled are set by the first reconcile");
+            assert_eq!(first.len(), 8, "all but Stalled are set by the first reconcile");
             assert_eq!(until, None);
         }
     }
@@ -325,31 +319,32 @@ mod tests {
         let unenforced = evaluation(Verdict::Unenforced);
         let owner = owner();
         let block = facts(&unenforced, Rollout::Block, &owner, 1);
-        let (first, until) = lock(&block, &[], at(1_000));
+        let (first, until) = lock(&block, &fencing(), &[], at(1_000));
         assert_eq!(
             (status(&first, on_lock::READY), status(&first, on_lock::STALLED), until),
             (Some("False"), Some("False"), Some(at(1_060)))
         );
-        let (soon, until) = lock(&block, &first, at(1_059));
+        let (soon, until) = lock(&block, &fencing(), &first, at(1_059));
         assert_eq!((status(&soon, on_lock::STALLED), until), (Some("False"), Some(at(1_060))));
-        let (late, until) = lock(&block, &soon, at(1_060));
+        let (late, until) = lock(&block, &fencing(), &soon, at(1_060));
         assert_eq!((status(&late, on_lock::STALLED), until), (Some("True"), None));
-        let (later, _) = lock(&block, &late, at(5_000));
+        let (later, _) = lock(&block, &fencing(), &late, at(5_000));
         assert_eq!(later, late);
-        let (edited, until) = lock(&LockFacts { generation: Some(2), ..block }, &later, at(5_000));
+        let (edited, until) =
+            lock(&LockFacts { generation: Some(2), ..block }, &fencing(), &later, at(5_000));
         assert_eq!(
             (status(&edited, on_lock::STALLED), until),
             (Some("False"), Some(at(5_060))),
             "a new declaration has its 60 s"
         );
         let good = evaluation(Verdict::Enforced);
-        let (proven, _) = lock(&LockFacts { judgement: &good, ..block }, &edited, at(5_001));
+        let (proven, _) = lock(&LockFacts { judgement: &good, ..block }, &fencing(), &edited, at(5_001));
         assert_eq!(
             (status(&proven, on_lock::READY), status(&proven, on_lock::STALLED)),
             (Some("True"), None)
         );
         let waiting = evaluation(Verdict::Unproven);
-        let (unproven, until) = lock(&LockFacts { judgement: &waiting, ..block }, &[], at(1_000));
+        let (unproven, until) = lock(&LockFacts { judgement: &waiting, ..block }, &fencing(), &[], at(1_000));
         assert_eq!(
             (status(&unproven, on_lock::READY), status(&unproven, on_lock::STALLED), until),
             (Some("False"), None, None)
