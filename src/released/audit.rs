@@ -54,9 +54,11 @@ pub mod baseline {
 pub mod drill {
     pub use fencedlock_rules::drill::{
         Conduct, ExaminationResult as Answer, ExaminationResult, ExaminedBoundary as Asked, ExaminedBoundary,
-        Lock, RealRefusals, Rehearsed, Report, Untested, VERSION, Worker, Workers, report, skip_reason,
+        Lock, RealRefusals, Rehearsed, Untested, VERSION, Worker, Workers, skip_reason,
         skip_reason as why_not,
     };
+
+    pub use crate::released::drill::{Report, report};
 }
 
 pub mod inventory {

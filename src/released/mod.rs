@@ -12,6 +12,7 @@ pub mod audit;
 mod backend;
 #[cfg(feature = "operator")]
 pub mod boundary;
+mod drill;
 #[cfg(feature = "operator")]
 mod error;
 mod evidence;

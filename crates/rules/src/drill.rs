@@ -47,7 +47,7 @@ pub struct ExaminedBoundary {
     pub answer: ExaminationResult,
 }
 
-/// The results of a drill.
+/// The output of `fencedlock drill --output json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -67,26 +67,17 @@ pub struct Report {
     pub workers: Option<Workers>,
     /// The items that this drill could not test.
     pub untested: Vec<Untested>,
-}
-
-/// The output of `fencedlock drill --output json`.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "Report")]
-pub struct FullReport<'a> {
-    #[serde(flatten)]
-    pub report: &'a Report,
     /// When each guard last admitted a write with a valid claim, to within a minute, by boundary name. Absent
     /// for guards that have recorded none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub last_claims: BTreeMap<String, Time>,
 }
 
-impl FullReport<'_> {
+impl Report {
     /// Describes the last claim that a boundary's guard has recorded.
     pub fn last_claim(&self, boundary: &str) -> Option<String> {
         let at = self.last_claims.get(boundary)?.0;
-        Some(format!("{at}, {} before the drill", age(at, self.report.at.0)))
+        Some(format!("{at}, {} before the drill", age(at, self.at.0)))
     }
 }
 
@@ -243,7 +234,8 @@ fn verdict_message(boundary: &WriteBoundary) -> String {
         .map_or_else(|| "the operator has not evaluated it".to_owned(), |condition| condition.message.clone())
 }
 
-/// Builds the drill report. `workers` is the result of the run with real workers, if there was one.
+/// Builds the drill report, without last claims. `workers` is the result of the run with real workers, if there
+/// was one.
 pub fn report(
     lock: &FencedLock,
     examined: &[ExaminedBoundary],
@@ -295,6 +287,7 @@ pub fn report(
         boundaries,
         workers,
         untested,
+        last_claims: BTreeMap::new(),
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::Write;
 
 use fencedlock_admin::{examinations::examine_drained, real_drill::RealDrill};
 use fencedlock_audit::page;
-use fencedlock_rules::{drill, drill::FullReport};
+use fencedlock_rules::drill;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
 use super::{
@@ -34,16 +34,16 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         let workers = Box::pin(real.run(&mut examined, &report)).await?;
         report = drill::report(&lock, &examined, Some(workers), Time(at));
     }
-    let full = FullReport { report: &report, last_claims: handle.last_claims().await.unwrap_or_default() };
+    report.last_claims = handle.last_claims().await.unwrap_or_default();
     let mut out = args.output.open()?;
     let written = match args.output.format {
-        Format::Text => write!(out, "{}", text::render(&full)),
+        Format::Text => write!(out, "{}", text::render(&report)),
         Format::Json => writeln!(
             out,
             "{}",
-            serde_json::to_string_pretty(&full).map_err(|error| Failure::Other(error.to_string()))?
+            serde_json::to_string_pretty(&report).map_err(|error| Failure::Other(error.to_string()))?
         ),
-        Format::Html => page::write_full_drill(&mut out, &full),
+        Format::Html => page::drill::write(&mut out, &report),
     };
     args.output.finish(written.and_then(|()| out.flush()))?;
     Ok(if report.passed { 0 } else { EXIT_PROBLEM_FOUND })
@@ -103,13 +103,9 @@ mod tests {
             refusals: vec![RealRefusals { boundary: "b".into(), refused: None }],
         };
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
-        drill::report(&serde_json::from_value(lock).unwrap(), &[found, missing], Some(workers), at)
-    }
-
-    fn with_claim(report: &Report) -> FullReport<'_> {
-        FullReport {
-            report,
+        Report {
             last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
+            ..drill::report(&serde_json::from_value(lock).unwrap(), &[found, missing], Some(workers), at)
         }
     }
 
@@ -117,9 +113,8 @@ mod tests {
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {
         let generator = schemars::generate::SchemaSettings::default().for_serialize().into_generator();
-        let schema =
-            published_schema("drill.schema.json", &generator.into_root_schema_for::<FullReport<'_>>());
-        let mut report: Value = serde_json::to_value(with_claim(&report())).unwrap();
+        let schema = published_schema("drill.schema.json", &generator.into_root_schema_for::<Report>());
+        let mut report: Value = serde_json::to_value(report()).unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["boundaries"][0]["conduct"] = "Perfect".into();
         assert_eq!(validation_errors(&schema, &report).len(), 1);
@@ -127,7 +122,7 @@ mod tests {
 
     #[test]
     fn text_report_has_every_section_and_no_terminal_escapes() {
-        let text = text::render(&with_claim(&report()));
+        let text = text::render(&report());
         for expected in [
             "Owner:    \"x\"",
             "FAILED",

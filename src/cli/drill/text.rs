@@ -7,11 +7,10 @@ use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::{format_micros, printable, shorten},
 };
-use fencedlock_rules::drill::{Conduct, FullReport, Rehearsed, Report, Workers};
+use fencedlock_rules::drill::{Conduct, Rehearsed, Report, Workers};
 
 /// Renders the complete report.
-pub(super) fn render(full: &FullReport<'_>) -> String {
-    let report = full.report;
+pub(super) fn render(report: &Report) -> String {
     let lock = &report.lock;
     let mut text = format!(
         "Drill of FencedLock {}/{}, {}\n\n",
@@ -38,7 +37,7 @@ pub(super) fn render(full: &FullReport<'_>) -> String {
     text.push_str(&boundary_table(&report.boundaries));
     for boundary in &report.boundaries {
         text.push_str(&boundary_details(boundary));
-        if let Some(claim) = full.last_claim(&boundary.name) {
+        if let Some(claim) = report.last_claim(&boundary.name) {
             let _ = writeln!(text, "\nLast claim at {:?}: {claim}", boundary.name);
         }
     }

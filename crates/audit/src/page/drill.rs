@@ -1,13 +1,13 @@
 //! Renders a drill report as HTML for incident reviews: the conclusion, unresolved problems, then each
 //! boundary's results.
 
-use std::{collections::BTreeMap, io};
+use std::io;
 
 use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::format_micros,
 };
-use fencedlock_rules::drill::{Conduct, FullReport, Rehearsed, Report};
+use fencedlock_rules::drill::{Conduct, Rehearsed, Report};
 use maud::{Markup, html};
 
 use super::{
@@ -20,12 +20,6 @@ use super::{
 /// # Errors
 /// When `out` cannot be written to.
 pub fn write(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
-    write_full(out, &FullReport { report, last_claims: BTreeMap::new() })
-}
-
-/// Like [`write()`], and shows the last claims.
-pub fn write_full(out: &mut impl io::Write, full: &FullReport<'_>) -> io::Result<()> {
-    let report = full.report;
     let lock = &report.lock;
     let (symbol, conclusion) =
         if report.passed { ("✓", "Drill passed") } else { ("✕", "Drill not passed") };
@@ -41,11 +35,10 @@ pub fn write_full(out: &mut impl io::Write, full: &FullReport<'_>) -> io::Result
         }
     };
     let title = format!("{conclusion}: {}/{}", lock.namespace, lock.name);
-    out.write_all(document::render(&title, PageMode::File, &header, &content(full)).0.as_bytes())
+    out.write_all(document::render(&title, PageMode::File, &header, &content(report)).0.as_bytes())
 }
 
-fn content(full: &FullReport<'_>) -> Markup {
-    let report = full.report;
+fn content(report: &Report) -> Markup {
     html! {
         (problems(report))
         section {
@@ -54,7 +47,7 @@ fn content(full: &FullReport<'_>) -> Markup {
                 p { "No write boundary refers to this lock, so nothing can refuse a former owner." }
             }
             @for boundary in &report.boundaries {
-                (boundary_result(boundary, full.last_claim(&boundary.name).as_deref()))
+                (boundary_result(boundary, report.last_claim(&boundary.name).as_deref()))
             }
         }
         @if let Some(workers) = &report.workers {

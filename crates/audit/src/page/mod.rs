@@ -19,7 +19,6 @@ mod timeline;
 
 pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
-pub use drill::write_full as write_full_drill;
 pub use filter::Filter;
 pub(crate) use locks::render_with_coverage;
 pub use locks::write;
