@@ -17,16 +17,18 @@ pub mod assess {
 
     pub mod input {
         pub use fencedlock_audit::assess::input::{
-            Assessment, AuditInput, AuditInput as Look, AuditOptions, AuditOptions as Ways, EvaluatedLock,
-            EvaluatedLock as JudgedLock,
+            Assessment, AuditOptions, AuditOptions as Ways, EvaluatedLock, EvaluatedLock as JudgedLock,
         };
+
+        pub use crate::released::audit_input::{AuditInput, AuditInput as Look};
     }
 
     pub mod judge {
         pub use fencedlock_audit::assess::input::{
-            Assessment, AuditInput, AuditInput as Look, AuditOptions, AuditOptions as Ways, EvaluatedLock,
-            EvaluatedLock as JudgedLock,
+            Assessment, AuditOptions, AuditOptions as Ways, EvaluatedLock, EvaluatedLock as JudgedLock,
         };
+
+        pub use crate::released::audit_input::{AuditInput, AuditInput as Look};
     }
 
     pub mod read {
@@ -75,7 +77,7 @@ pub mod inventory {
     }
 
     pub mod scaffold {
-        pub use fencedlock_audit::inventory::scaffold::manifests;
+        pub use crate::released::audit_input::manifests;
     }
 }
 

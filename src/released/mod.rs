@@ -8,6 +8,7 @@
 #[cfg(feature = "operator")]
 mod adapters;
 pub mod audit;
+mod audit_input;
 #[cfg(feature = "operator")]
 mod backend;
 #[cfg(feature = "operator")]

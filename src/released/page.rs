@@ -2,7 +2,7 @@
 
 pub use fencedlock_audit::page::{
     Filter, PageMode, PageMode as Shape, SCRIPT, STYLE, content_security_policy,
-    content_security_policy as policy, write,
+    content_security_policy as policy,
 };
 
-pub use super::drill::write_drill;
+pub use super::{audit_input::write, drill::write_drill};

@@ -6,10 +6,7 @@ use std::{
 };
 
 use fencedlock_audit::{
-    assess::{
-        cluster::admission_guards,
-        input::{AuditInput, AuditInputExt},
-    },
+    assess::{cluster::admission_guards, input::AuditInput},
     scan::ClusterReader,
 };
 use indicatif::{ProgressBar, ProgressStyle};

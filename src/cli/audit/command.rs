@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_audit::{
-    assess::{input::AuditInputExt, lookup::AuditOptions, project::Project, survey::Survey},
+    assess::{lookup::AuditOptions, project::Project, survey::Survey},
     manifests::Exclude,
     next_step::path,
     report::{AuditReport, TerminalStyle},
@@ -178,7 +178,7 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
         if args.scaffold {
             return print_scaffold(&input.scaffold(&options));
         }
-        (input.evaluate_with_coverage(&options), Survey::default())
+        (input.evaluate(&options), Survey::default())
     } else {
         let namespace = args.namespace.as_deref().or(config.namespace.as_deref()).unwrap_or("default");
         let (project, survey) = read_files(args, &config, namespace)?;

@@ -52,6 +52,22 @@ impl AuditInput {
         Self { scope: Some(scope), ..Self::default() }
     }
 
+    /// Creates the input for a cluster's objects, whose installation was read at `now`.
+    pub fn from_cluster(
+        scope: String,
+        mut items: Vec<AuditItem>,
+        times: &HashMap<ObjectId, StatusTimes>,
+        installation: &Installation,
+        now: Timestamp,
+    ) -> Self {
+        let cluster = ClusterFacts::reconcile(&mut items, times, installation, now);
+        let mut input = Self { cluster, ..Self::at_cluster(scope) };
+        for item in items {
+            input.add(item);
+        }
+        input
+    }
+
     /// Adds a parsed object. If two locks have the same name, a correctness-critical one takes precedence.
     /// Otherwise the last declaration wins.
     pub fn add(&mut self, object: AuditItem) {
@@ -68,9 +84,17 @@ impl AuditInput {
         }
     }
 
-    /// Computes the verdicts and findings for all collected objects.
-    pub fn judge(self, options: &AuditOptions) -> Assessment {
-        self.evaluate_with_coverage(options).0
+    /// Computes the verdicts and findings for all collected objects, and the coverage of each boundary.
+    pub fn evaluate(self, options: &AuditOptions) -> (Assessment, Coverages) {
+        let (mut result, coverages) = self.evaluate_objects(options);
+        finish(&mut result, options);
+        (result, coverages)
+    }
+
+    /// Generates a manifest for each undeclared lock.
+    pub fn scaffold(self, options: &AuditOptions) -> String {
+        let inventory = self.inventory.clone();
+        scaffold::manifests(&self.evaluate(options).0.unclassified, &inventory, &[], Stores::default(), "")
     }
 
     /// Evaluates the objects, without the steps of [`finish`].
@@ -123,58 +147,6 @@ impl AuditInput {
         result.unclassified = detected.unclassified;
         result.classified = detected.classified;
         result.workloads = detected.workloads;
-        (result, coverages)
-    }
-}
-
-/// Methods of [`AuditInput`] that are not part of its released API.
-pub trait AuditInputExt {
-    /// Creates the input for a cluster's objects, whose installation was read at `now`.
-    fn from_cluster(
-        scope: String,
-        items: Vec<AuditItem>,
-        times: &HashMap<ObjectId, StatusTimes>,
-        installation: &Installation,
-        now: Timestamp,
-    ) -> Self;
-
-    /// Generates a manifest for each undeclared lock.
-    fn scaffold(self, options: &AuditOptions) -> String;
-
-    /// Like [`AuditInput::judge`], and also returns the coverage of each boundary.
-    fn evaluate_with_coverage(self, options: &AuditOptions) -> (Assessment, Coverages);
-}
-
-impl AuditInputExt for AuditInput {
-    fn from_cluster(
-        scope: String,
-        mut items: Vec<AuditItem>,
-        times: &HashMap<ObjectId, StatusTimes>,
-        installation: &Installation,
-        now: Timestamp,
-    ) -> Self {
-        let cluster = ClusterFacts::reconcile(&mut items, times, installation, now);
-        let mut input = Self { cluster, ..Self::at_cluster(scope) };
-        for item in items {
-            input.add(item);
-        }
-        input
-    }
-
-    fn scaffold(self, options: &AuditOptions) -> String {
-        let inventory = self.inventory.clone();
-        scaffold::manifests_with_boundaries(
-            &self.judge(options).unclassified,
-            &inventory,
-            &[],
-            Stores::default(),
-            "",
-        )
-    }
-
-    fn evaluate_with_coverage(self, options: &AuditOptions) -> (Assessment, Coverages) {
-        let (mut result, coverages) = self.evaluate_objects(options);
-        finish(&mut result, options);
         (result, coverages)
     }
 }

@@ -7,7 +7,7 @@
 
 mod accounts;
 pub mod cluster;
-pub(crate) mod coverage;
+pub mod coverage;
 pub mod details;
 pub mod input;
 pub mod lookup;

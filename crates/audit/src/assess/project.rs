@@ -106,7 +106,7 @@ impl Project {
             }
         }
         let undeclared = self.evaluate(&Survey::default(), options).0.unclassified;
-        scaffold::manifests_with_boundaries(&undeclared, &inventory, &survey.sites, survey.stores, namespace)
+        scaffold::manifests(&undeclared, &inventory, &survey.sites, survey.stores, namespace)
     }
 }
 

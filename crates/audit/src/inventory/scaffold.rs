@@ -27,14 +27,9 @@ use super::{
 };
 use crate::source::{LockSite, SiteDeclaration, Stores};
 
-/// Renders one YAML document per distinct detected lock.
-pub fn manifests(detected: &[DetectedLock]) -> String {
-    manifests_with_boundaries(detected, &Inventory::default(), &[], Stores::default(), "")
-}
-
-/// Like [`manifests`], and suggests a boundary for each election whose workload is in `inventory`. Also
-/// declares the `sites` in source code, in `site_namespace`.
-pub(crate) fn manifests_with_boundaries(
+/// Renders one YAML document per distinct detected lock, and suggests a boundary for each election whose
+/// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
+pub fn manifests(
     detected: &[DetectedLock],
     inventory: &Inventory,
     sites: &[LockSite],

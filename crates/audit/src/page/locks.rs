@@ -1,9 +1,6 @@
 //! Renders the overview page: the headline, the problems, then each lock.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    io,
-};
+use std::collections::{BTreeSet, HashMap};
 
 use fencedlock_catalog::findings::{
     Finding,
@@ -35,22 +32,8 @@ use crate::{
 /// The maximum number of locks, and of findings per category, on one served page.
 const PAGE_SIZE: usize = 200;
 
-/// Writes the page for an audit result. Ages are relative to `now`.
-///
-/// # Errors
-/// When `out` cannot be written to.
-pub fn write(
-    out: &mut impl io::Write,
-    assessment: &Assessment,
-    now: Timestamp,
-    filter: &Filter,
-    mode: PageMode,
-) -> io::Result<()> {
-    out.write_all(render_with_coverage(assessment, &Coverages::default(), now, filter, mode).as_bytes())
-}
-
-/// Returns the page of [`write()`], with the coverage of each boundary.
-pub(crate) fn render_with_coverage(
+/// Renders the page for an audit result. Ages are relative to `now`.
+pub fn render(
     assessment: &Assessment,
     coverages: &Coverages,
     now: Timestamp,

@@ -1,5 +1,5 @@
 //! Renders audit results as HTML for on-call engineers: problems first, then each lock with a timeline of its
-//! owners. Start with [`write()`].
+//! owners. Start with [`render`].
 //!
 //! All values from objects are escaped; see `html`. Evaluating locks, reading clusters or files, and serving
 //! HTTP belong elsewhere.
@@ -20,8 +20,7 @@ mod timeline;
 pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};
 pub use filter::Filter;
-pub(crate) use locks::render_with_coverage;
-pub use locks::write;
+pub use locks::render;
 
 #[cfg(test)]
 mod tests;

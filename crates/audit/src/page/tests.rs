@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::assess::{
-    input::{Assessment, AuditInput, AuditInputExt, AuditOptions},
+    coverage::Coverages,
+    input::{Assessment, AuditInput, AuditOptions},
     read,
 };
 
@@ -32,19 +33,19 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
         };
         input.add(read::extract(object, &place, &"shop".into()).unwrap());
     }
-    input.judge(&AuditOptions {
-        now: now(),
-        soon: SignedDuration::from_hours(720),
-        is_cluster,
-        baseline: None,
-        severities: [].into(),
-    })
+    input
+        .evaluate(&AuditOptions {
+            now: now(),
+            soon: SignedDuration::from_hours(720),
+            is_cluster,
+            baseline: None,
+            severities: [].into(),
+        })
+        .0
 }
 
 fn page(assessment: &Assessment, filter: &str, mode: PageMode) -> String {
-    let mut out = Vec::new();
-    write(&mut out, assessment, now(), &Filter::from_query(filter), mode).unwrap();
-    String::from_utf8(out).unwrap()
+    render(assessment, &Coverages::default(), now(), &Filter::from_query(filter), mode)
 }
 
 fn lock(name: &str, class: &str, purpose: &str, boundaries: &[&str], status: &Value) -> Value {
@@ -489,8 +490,8 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
         baseline: None,
         severities: [].into(),
     };
-    let (assessment, coverages) = input.evaluate_with_coverage(&options);
-    let page = render_with_coverage(&assessment, &coverages, now(), &Filter::default(), PageMode::Served);
+    let (assessment, coverages) = input.evaluate(&options);
+    let page = render(&assessment, &coverages, now(), &Filter::default(), PageMode::Served);
     assert!(!page.contains("<script>alert"), "{page}");
     page
 }

@@ -61,8 +61,7 @@ impl AuditReport<'_> {
             Format::PolicyReport => writeln!(out, "{}", policy_report::render(result, options.now)?),
             Format::Html => {
                 let filter = Filter::default();
-                let page =
-                    page::render_with_coverage(result, coverages, options.now, &filter, PageMode::File);
+                let page = page::render(result, coverages, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
         }

@@ -48,7 +48,7 @@ fn audit((fence, text): (&str, &str)) -> Assessment {
         let locks = [(format!("default/{name}"), known)].into();
         options.baseline = Some(Baseline { version: baseline::VERSION, locks, ..Baseline::default() });
     }
-    input.judge(&options)
+    input.evaluate(&options).0
 }
 
 #[test]

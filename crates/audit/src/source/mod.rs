@@ -29,7 +29,8 @@ mod template;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use advice::{Stores, is_dependency_file};
+pub use advice::Stores;
+pub(crate) use advice::is_dependency_file;
 pub(crate) use files::kind_of;
 pub use files::{SourceKind, classify};
 pub use patterns::Patterns;

@@ -44,7 +44,7 @@ use crate::{
     assess::{
         cluster::{StatusTimes, admission_guards},
         coverage::Coverages,
-        input::{Assessment, AuditInput, AuditInputExt, AuditOptions},
+        input::{Assessment, AuditInput, AuditOptions},
         read::AuditItem,
     },
     scan::{ClusterReader, ScanError},
@@ -188,7 +188,7 @@ impl ClusterCache {
             baseline: None,
             severities: BTreeMap::new(),
         };
-        let (mut assessment, coverages) = input.evaluate_with_coverage(&options);
+        let (mut assessment, coverages) = input.evaluate(&options);
         assessment.unread.extend(state.warnings(now));
         assessment.is_old |= state.is_stale();
         (assessment, coverages)

@@ -6,7 +6,7 @@ use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use crate::assess::{
-    input::{Assessment, AuditInput, AuditInputExt, AuditOptions},
+    input::{Assessment, AuditInput, AuditOptions},
     read,
 };
 
@@ -86,7 +86,7 @@ fn options(is_cluster: bool) -> AuditOptions {
 /// Asserts the first lock's reason and a part of its message. Only a predicted problem is an error.
 #[track_caller]
 fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
-    let result = input(objects).judge(&options(false));
+    let result = input(objects).evaluate(&options(false)).0;
     let lock = &result.locks[0].judged;
     assert_eq!((lock.verdict, lock.reason), (Verdict::Unproven, reason), "{lock:?}");
     assert!(result.findings.iter().any(|found| found.finding.message.contains(text)), "{lock:?}");
@@ -97,7 +97,7 @@ fn assert_unproven(objects: &[Value], reason: &str, text: &str) -> Assessment {
 
 /// The fields that `controller-may-be-blocked` reports.
 fn blocking_fields(objects: &[Value]) -> Vec<String> {
-    let findings = input(objects).judge(&options(false)).findings.into_iter().map(|found| found.finding);
+    let findings = input(objects).evaluate(&options(false)).0.findings.into_iter().map(|found| found.finding);
     let blocking = findings.filter(|finding| finding.rule.id == "controller-may-be-blocked");
     blocking.map(|finding| finding.about.replace("spec.serviceAccount.", "")).collect()
 }
@@ -156,7 +156,7 @@ fn proven_status_does_not_hide_external_effects_in_a_cluster() {
         "proof": {"provenAt": NOW, "server": "s", "guard": "g"}});
     let reason = |image| {
         let objects = [lock(), with(guard(), "status", status.clone()), pod("web", image)];
-        input(&objects).judge(&options(true)).locks[0].boundaries[0].judged.unwrap().2
+        input(&objects).evaluate(&options(true)).0.locks[0].boundaries[0].judged.unwrap().2
     };
     assert_eq!([reason("x"), reason(CERT_MANAGER)], ["AllProbesPassed", "LimitNotAccepted"]);
 }
@@ -203,7 +203,7 @@ fn fenced_account_covers_the_other_writes_of_a_kubernetes_boundary() {
 #[test]
 fn reacquire_allow_is_too_weak_for_after_activation() {
     let objects = [lock(), with(guard(), "spec.serviceAccount.reacquire", "Allow")];
-    assert_eq!(input(&objects).judge(&options(false)).findings[0].finding.rule.id, "contract-too-weak");
+    assert_eq!(input(&objects).evaluate(&options(false)).0.findings[0].finding.rule.id, "contract-too-weak");
 }
 
 #[test]

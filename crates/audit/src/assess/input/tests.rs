@@ -76,7 +76,7 @@ fn assess(objects: &[Value], baseline: Option<Baseline>) -> Assessment {
     for object in objects {
         input.add(read::extract(object, &SourceLocation::default(), &"default".into()).unwrap());
     }
-    input.judge(&options(baseline))
+    input.evaluate(&options(baseline)).0
 }
 
 fn with_field(mut object: Value, pointer: &str, value: impl Into<Value>) -> Value {
@@ -148,7 +148,7 @@ fn boundary_with_bypass_or_failed_probe_is_an_error() {
         for object in [lock(&json!({"lease": {"name": "a"}}), &["b"]), open] {
             input.add(read::extract(&object, &SourceLocation::default(), &"default".into()).unwrap());
         }
-        let result = input.judge(&AuditOptions { is_cluster: true, ..options(None) });
+        let result = input.evaluate(&AuditOptions { is_cluster: true, ..options(None) }).0;
         let found = result.findings.iter().find(|found| found.finding.rule.id == "boundary-not-proven");
         assert_eq!(
             found.map(|found| found.finding.severity),

@@ -6,8 +6,13 @@ use serde_json::{Value, json};
 
 use crate::{
     assess::{input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment},
-    inventory::detected_lock::LockMechanism,
+    inventory::{DetectedLock, Inventory, LockMechanism, scaffold},
+    source::Stores,
 };
+
+fn manifests(detected: &[DetectedLock]) -> String {
+    scaffold::manifests(detected, &Inventory::default(), &[], Stores::default(), "")
+}
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {
     assess(container, false, more).findings.iter().map(|found| found.finding.rule.id).collect()
@@ -51,7 +56,7 @@ fn assess(container: &Value, may_write_leases: bool, more: &[Value]) -> Assessme
         baseline: None,
         severities: BTreeMap::new(),
     };
-    input.judge(&options)
+    input.evaluate(&options).0
 }
 
 /// Durations are resolved through ConfigMaps, and huge values do not overflow.
@@ -152,9 +157,7 @@ fn workloads_that_share_a_lease_are_reported() {
     };
     let other = deployment("api", &container(&on_web));
     assert_eq!(found(std::slice::from_ref(&other)), shares);
-    let scaffold = crate::inventory::scaffold::manifests(
-        &assess(&container(&on_web), false, std::slice::from_ref(&other)).unclassified,
-    );
+    let scaffold = manifests(&assess(&container(&on_web), false, std::slice::from_ref(&other)).unclassified);
     assert!(
         scaffold.matches("kind: FencedLock").count() == 1
             && scaffold.contains("# Deployment shop/api elects on this Lease too"),
@@ -215,10 +218,7 @@ fn configmap_election_is_detected_and_distinct_from_a_lease() {
             panic!("{container}: {found:?}")
         };
         assert_eq!(format!("{kind} {name}"), system, "{container}");
-        assert!(
-            crate::inventory::scaffold::manifests(&found)
-                .contains(&format!("system: \"{system}\"\n      token: None"))
-        );
+        assert!(manifests(&found).contains(&format!("system: \"{system}\"\n      token: None")));
         let lock = |coordinator: Value| {
             json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
                     "metadata": {"name": "web", "namespace": "shop",
