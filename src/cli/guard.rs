@@ -101,10 +101,9 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 
 fn print(args: &Print) -> Result<u8, Failure> {
     let has_setup_script = |spec: &WriteBoundarySpec| manual_guards::for_spec(spec).is_some();
-    let (namespace, boundary, spec, additions) = &args.selection.load_with_additions(
-        has_setup_script,
-        "of type Postgres, MySQL or Redis whose guard fencedlock installs",
-    )?;
+    let (namespace, boundary, spec, additions) = &args
+        .selection
+        .load(has_setup_script, "of type Postgres, MySQL or Redis whose guard fencedlock installs")?;
     let guard = manual_guards::for_spec(spec)
         .ok_or_else(|| Failure::Other(format!("type {} has no set-up script", spec.type_)))?;
     let request = SetupRequest {

@@ -131,7 +131,7 @@ pub(super) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 fn print(args: &Print) -> Result<u8, Failure> {
-    let (namespace, name, spec) =
+    let (namespace, name, spec, _) =
         args.wanted.load(|spec| spec.ledger().is_some(), "with spec.external.ledger in it")?;
     let Some(ledger) = spec.ledger() else { return Ok(0) };
     let location = ledger_location(ledger, &namespace, &spec.lock_ref.name)?;

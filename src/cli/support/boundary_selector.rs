@@ -20,19 +20,9 @@ pub(crate) struct BoundarySelector {
 }
 
 impl BoundarySelector {
-    /// Returns the namespace, name and spec of the only boundary that matches `filter`. `description`
-    /// describes the filter in error messages.
+    /// Returns the namespace, name, spec and additional fields of the only boundary that matches `filter`.
+    /// `description` describes the filter in error messages.
     pub(crate) fn load(
-        &self,
-        filter: impl Fn(&WriteBoundarySpec) -> bool,
-        description: &str,
-    ) -> Result<(String, String, WriteBoundarySpec), Failure> {
-        self.load_with_additions(filter, description)
-            .map(|(namespace, name, spec, _)| (namespace, name, spec))
-    }
-
-    /// Like [`Self::load`], with the fields that [`WriteBoundarySpec`] lacks.
-    pub(crate) fn load_with_additions(
         &self,
         filter: impl Fn(&WriteBoundarySpec) -> bool,
         description: &str,

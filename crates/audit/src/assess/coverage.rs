@@ -162,7 +162,8 @@ impl Coverages {
                 key.clone(),
                 evaluate(namespace, name, spec, &permissions, |id| {
                     guards.get(id).cloned().unwrap_or_default()
-                }),
+                })
+                .0,
             ))
         });
         coverages.extend(evaluated);

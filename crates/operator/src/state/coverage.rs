@@ -166,7 +166,7 @@ impl CoverageChecks {
             let progress = if is_running { None } else { run.collect() };
             let retry_after = progress.and_then(|progress| self.collect(&key, record, progress, queue, now));
             let evaluated = record.permissions.as_ref().map(|permissions| {
-                coverage::evaluate_with_gaps(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
+                coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
                     self.guards.get(id)
                 })
             });

@@ -53,18 +53,8 @@ const MAX_UNGUARDED: usize = 32;
 pub(crate) const REMEDY: &str = "guard each target with a boundary, revoke the permission, or declare it harmless with a reason in spec.harmlessWrites";
 
 /// Evaluates the coverage of the boundary `namespace/name`. `guards` returns the boundaries that have an ID.
+/// Also returns the details for `status.problems`.
 pub fn evaluate(
-    namespace: &str,
-    name: &str,
-    spec: &WriteBoundarySpec,
-    permissions: &Permissions<impl Borrow<Writable>>,
-    guards: impl Fn(&GuardId) -> Vec<Guard>,
-) -> Coverage {
-    evaluate_with_gaps(namespace, name, spec, permissions, guards).0
-}
-
-/// Like [`evaluate()`], with the details for `status.problems`.
-pub fn evaluate_with_gaps(
     namespace: &str,
     name: &str,
     spec: &WriteBoundarySpec,

@@ -9,7 +9,7 @@ pub mod rbac;
 mod target;
 
 pub(crate) use evaluate::REMEDY;
-pub use evaluate::{Gaps, Permissions, Writable, evaluate, evaluate_with_gaps, limit_detail};
+pub use evaluate::{Gaps, Permissions, Writable, evaluate, limit_detail};
 pub use fencedlock_core::api::kinds::qualified_resource;
 pub use guard::{Guard, GuardId, declared_ids};
 pub use target::{Target, catch_all};

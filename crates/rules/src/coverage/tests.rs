@@ -32,7 +32,7 @@ fn coverage(spec: &WriteBoundarySpec, writable: Vec<Writable>, guards: &[Guard])
         writable: Ok(writable),
         exempt: Vec::new(),
     };
-    evaluate("shop", "b", spec, &permissions, |_| guards.to_vec())
+    evaluate("shop", "b", spec, &permissions, |_| guards.to_vec()).0
 }
 
 fn text(list: Option<NameList>) -> String {
@@ -148,8 +148,11 @@ fn a_guard_does_not_cover_a_worker_that_it_exempts() {
                     .then(|| Guard::new("shop", "b", &exempting, true)),
             )
         };
-        assert_eq!(text(evaluate("shop", "b", &exempting, &permissions, guards).uncovered), uncovered);
-        assert_eq!(text(evaluate("shop", "other", &tables(&[]), &permissions, guards).uncovered), uncovered);
+        assert_eq!(text(evaluate("shop", "b", &exempting, &permissions, guards).0.uncovered), uncovered);
+        assert_eq!(
+            text(evaluate("shop", "other", &tables(&[]), &permissions, guards).0.uncovered),
+            uncovered
+        );
     }
 }
 
@@ -171,7 +174,7 @@ fn service_account_boundary_covers_only_its_own_lock_and_account() {
         };
         let guards =
             |id: &GuardId| Vec::from_iter((*id == GuardId::account("shop/worker")).then(|| guard.clone()));
-        let coverage = evaluate("shop", "b", &objects(&[]), &permissions, guards);
+        let coverage = evaluate("shop", "b", &objects(&[]), &permissions, guards).0;
         assert_eq!(text(coverage.uncovered), uncovered, "{lock} {writers:?}");
     }
 }
@@ -216,7 +219,7 @@ fn table_coverage(spec: &WriteBoundarySpec, trigger: Option<&Guard>) -> Coverage
         exempt: Vec::new(),
     };
     let guards = |id: &GuardId| Vec::from_iter(trigger.cloned().filter(|_| *id == GuardId::trigger("t")));
-    evaluate("shop", "b", spec, &permissions, guards)
+    evaluate("shop", "b", spec, &permissions, guards).0
 }
 
 #[test]
