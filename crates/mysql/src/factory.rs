@@ -1,39 +1,78 @@
-//! Creates the backend and the permission reader of a WriteBoundary.
+//! MySQL and MariaDB as a [`Store`].
 
-use fencedlock_core::api::{StoreIdExt, WriteBoundary};
+use std::sync::Arc;
+
+use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, StoreIdExt, WriteBoundary};
 use fencedlock_rules::coverage::GuardId;
 use fencedlock_store::{
-    ConnectionSource, PermissionReader,
-    access::{ConnectionSourceExt, Logins},
+    Backend, ConnectionSource, PermissionReader, Store, StoreContext,
+    access::ConnectionSourceExt,
+    manual_guard::ManualGuard,
+    worker_command::{WorkerCommand, WorkerGrant},
 };
 use futures::FutureExt;
-use kube::{Client, ResourceExt};
+use kube::ResourceExt;
 
-use super::{MySql, SharedState, guard::template::trigger_prefix};
+use super::{
+    MySql, SharedState, guard::template::trigger_prefix, has_outdated_proof, manual_guard::MySqlManualGuard,
+    worker,
+};
 
-pub fn backend(
-    client: &Client,
-    logins: &Logins,
-    shared: &SharedState,
-    boundary: &WriteBoundary,
-) -> Option<MySql> {
-    let connection = &boundary.spec.mysql.as_ref()?.connection;
-    let field = "spec.mysql.connection.secretKeyRef";
-    let access = ConnectionSource::from_secret(client, &boundary.namespace()?, connection, field);
-    Some(MySql::new(access, boundary)?.with_logins(logins).with_shared_state(shared))
+/// The store of the boundaries of type MySQL.
+#[derive(Default)]
+pub struct MySqlStore {
+    shared: SharedState,
 }
 
-pub fn permission_reader(
-    client: &Client,
-    logins: &Logins,
-    shared: &SharedState,
-    boundary: &WriteBoundary,
-) -> Option<PermissionReader> {
-    let namespace = boundary.namespace()?;
-    let backend = backend(client, logins, shared, boundary)?;
-    let store_id = boundary.spec.store_id(&boundary.spec.mysql.as_ref()?.connection);
-    let guard_ids = vec![GuardId::trigger(&trigger_prefix(&namespace, &boundary.name_any()))];
-    let by_name = move |schema: &str, name: &str| GuardId::table(&namespace, &store_id, schema, name);
-    let read = |_| async move { backend.permissions(by_name).await }.boxed();
-    Some(PermissionReader { guard_ids, input_hash: 0, read: Box::new(read) })
+impl MySqlStore {
+    fn plain_backend(&self, context: &StoreContext, boundary: &WriteBoundary) -> Option<MySql> {
+        let connection = &boundary.spec.mysql.as_ref()?.connection;
+        let field = "spec.mysql.connection.secretKeyRef";
+        let access =
+            ConnectionSource::from_secret(&context.client, &boundary.namespace()?, connection, field);
+        Some(MySql::new(access, boundary)?.with_logins(&context.logins).with_shared_state(&self.shared))
+    }
+}
+
+impl Store for MySqlStore {
+    fn backend(
+        &self,
+        context: &StoreContext,
+        boundary: &WriteBoundary,
+        additions: &BoundarySpecAdditions,
+        lock: Option<&FencedLock>,
+    ) -> Option<Arc<dyn Backend>> {
+        let backend = self.plain_backend(context, boundary)?.with_additions(additions.clone());
+        Some(Arc::new(backend.with_database_epochs(lock.map(|lock| lock.spec.has_database_epochs()))))
+    }
+
+    fn permission_reader(
+        &self,
+        context: &StoreContext,
+        boundary: &WriteBoundary,
+        _: Option<&FencedLock>,
+    ) -> Option<PermissionReader> {
+        let namespace = boundary.namespace()?;
+        let backend = self.plain_backend(context, boundary)?;
+        let store_id = boundary.spec.store_id(&boundary.spec.mysql.as_ref()?.connection);
+        let guard_ids = vec![GuardId::trigger(&trigger_prefix(&namespace, &boundary.name_any()))];
+        let by_name = move |schema: &str, name: &str| GuardId::table(&namespace, &store_id, schema, name);
+        let read = |_| async move { backend.permissions(by_name).await }.boxed();
+        Some(PermissionReader { guard_ids, input_hash: 0, read: Box::new(read) })
+    }
+
+    fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {
+        has_outdated_proof(boundary)
+    }
+
+    fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {
+        Some(&MySqlManualGuard)
+    }
+
+    fn prepare_worker(&self, command: &mut WorkerCommand, grant: &WorkerGrant<'_>) {
+        if grant.has_boundary {
+            let folder = worker::add_claim(command, grant.claim);
+            command.folders.extend(folder);
+        }
+    }
 }

@@ -5,7 +5,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `backend`, `examine` | the backend and its examination |
-//! | `factory`, `shared_state` | create the backend of a WriteBoundary |
+//! | `factory`, `shared_state` | [`MySqlStore`], which the registry lists, and its state |
 //! | `connection` | connect to the primary |
 //! | `guard` | install, read, open and remove the guard, and move its fence |
 //! | `audit` | audit privileges |
@@ -23,7 +23,7 @@ pub mod audit;
 pub mod backend;
 mod connection;
 mod examine;
-pub mod factory;
+mod factory;
 mod guard;
 pub mod manual_guard;
 mod monitor;
@@ -32,4 +32,5 @@ mod shared_state;
 pub mod worker;
 
 pub use backend::{MySql, has_outdated_proof};
+pub use factory::MySqlStore;
 pub use shared_state::SharedState;

@@ -7,7 +7,7 @@
 //! | `managed`, `conditional` | the two backends |
 //! | `database` | share connections and reads among boundaries |
 //! | `coverage` | read the tables that the writer roles may write |
-//! | `factory` | create the backend of a WriteBoundary |
+//! | `factory` | [`PostgresStore`], which the registry lists |
 //! | `connection` | connect to the primary |
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
@@ -25,7 +25,7 @@ pub(crate) mod conditional;
 pub mod connection;
 mod coverage;
 mod database;
-pub mod factory;
+mod factory;
 mod guard;
 pub mod ledger;
 mod managed;
@@ -38,5 +38,6 @@ pub use conditional::backend::Conditional;
 pub(crate) use connection::session::{Session, sql_error};
 pub(crate) use database::Database;
 pub use database::Databases;
+pub use factory::PostgresStore;
 pub use guard::names::BoundaryRef;
 pub use managed::backend::{Postgres, remove, script, trigger};

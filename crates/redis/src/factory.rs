@@ -1,38 +1,76 @@
-//! Creates the backend and the permission reader of a WriteBoundary.
+//! Redis and Valkey as a [`Store`].
 
 use std::sync::Arc;
 
-use fencedlock_core::api::{ProofSchedule, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, FencedLock, ProofSchedule, WriteBoundary, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_rules::coverage::Permissions;
-use fencedlock_store::{ConnectionSource, PermissionReader, access::ConnectionSourceExt};
+use fencedlock_store::{
+    Backend, ConnectionSource, PermissionReader, Store, StoreContext,
+    access::ConnectionSourceExt,
+    manual_guard::ManualGuard,
+    worker_command::{WorkerCommand, WorkerGrant},
+};
 use futures::{FutureExt, future};
-use kube::{Client, ResourceExt};
+use kube::ResourceExt;
 
-use super::{Redis, RedisBoundaryRef, SharedState};
+use super::{Redis, RedisBoundaryRef, SharedState, manual_guard::RedisManualGuard, worker};
 
-pub fn backend(client: &Client, shared: &Arc<SharedState>, boundary: &WriteBoundary) -> Option<Redis> {
-    let namespace = boundary.namespace()?;
-    let spec = boundary.spec.redis.clone()?;
-    let field = "spec.redis.connection.secretKeyRef";
-    let access = ConnectionSource::from_secret(client, &namespace, &spec.connection, field);
-    let boundary_ref = RedisBoundaryRef {
-        namespace,
-        boundary: boundary.name_any(),
-        lock: boundary.spec.lock_ref.name.clone(),
-        known_for: ProofSchedule::max_age_of(boundary.spec.proof.as_ref()),
-    };
-    let redis = Redis::new(access, boundary_ref, spec, boundary.spec.mode_or_default())
-        .with_connection_spec(boundary.spec.connection.as_ref())
-        .with_grant_checks(client);
-    Some(redis.with_shared_state(shared))
+/// The store of the boundaries of type Redis.
+#[derive(Default)]
+pub struct RedisStore {
+    shared: Arc<SharedState>,
 }
 
-/// The operator creates the owner's user and deletes it at a takeover, so a former owner has no permissions to
-/// check.
-pub fn permission_reader() -> PermissionReader {
-    let scope = "Redis server (the owner's user)".to_owned();
-    let permissions =
-        Permissions { scope, writers: Vec::new(), writable: Ok(Vec::new()), exempt: Vec::new() };
-    let read = |_| future::ok(permissions).boxed();
-    PermissionReader { guard_ids: Vec::new(), input_hash: 0, read: Box::new(read) }
+impl Store for RedisStore {
+    fn backend(
+        &self,
+        context: &StoreContext,
+        boundary: &WriteBoundary,
+        _: &BoundarySpecAdditions,
+        _: Option<&FencedLock>,
+    ) -> Option<Arc<dyn Backend>> {
+        let namespace = boundary.namespace()?;
+        let spec = boundary.spec.redis.clone()?;
+        let field = "spec.redis.connection.secretKeyRef";
+        let access = ConnectionSource::from_secret(&context.client, &namespace, &spec.connection, field);
+        let boundary_ref = RedisBoundaryRef {
+            namespace,
+            boundary: boundary.name_any(),
+            lock: boundary.spec.lock_ref.name.clone(),
+            known_for: ProofSchedule::max_age_of(boundary.spec.proof.as_ref()),
+        };
+        let redis = Redis::new(access, boundary_ref, spec, boundary.spec.mode_or_default())
+            .with_connection_spec(boundary.spec.connection.as_ref())
+            .with_grant_checks(&context.client);
+        Some(Arc::new(redis.with_shared_state(&self.shared)))
+    }
+
+    /// The operator creates the owner's user and deletes it at a takeover, so a former owner has no permissions to
+    /// check.
+    fn permission_reader(
+        &self,
+        _: &StoreContext,
+        boundary: &WriteBoundary,
+        _: Option<&FencedLock>,
+    ) -> Option<PermissionReader> {
+        boundary.metadata.namespace.as_ref()?;
+        let scope = "Redis server (the owner's user)".to_owned();
+        let permissions =
+            Permissions { scope, writers: Vec::new(), writable: Ok(Vec::new()), exempt: Vec::new() };
+        let read = |_| future::ok(permissions).boxed();
+        Some(PermissionReader { guard_ids: Vec::new(), input_hash: 0, read: Box::new(read) })
+    }
+
+    fn manual_guard(&self) -> Option<&'static dyn ManualGuard> {
+        Some(&RedisManualGuard)
+    }
+
+    /// A login fails if its user does not exist, and only a guard that enforces creates it.
+    fn prepare_worker(&self, command: &mut WorkerCommand, grant: &WorkerGrant<'_>) {
+        if grant.is_enforced {
+            worker::add_login(command, grant.password, grant.lock, grant.epoch);
+        }
+    }
 }

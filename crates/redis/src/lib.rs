@@ -8,7 +8,7 @@
 //! | `backend`, `examine`, `poll` | the backend, its examination and its poller |
 //! | `template` | the definition of the guard |
 //! | `shared_state` | the state that all boundaries share |
-//! | `factory` | create the backend of a WriteBoundary |
+//! | `factory` | [`RedisStore`], which the registry lists |
 //! | `connection` | connect to the primary |
 //! | `guard` | install and read the guard, and move its fence |
 //! | `audit` | audit privileges and durability |
@@ -22,7 +22,7 @@ mod audit;
 pub mod backend;
 mod connection;
 mod examine;
-pub mod factory;
+mod factory;
 mod guard;
 pub mod manual_guard;
 mod monitor;
@@ -33,5 +33,6 @@ mod template;
 pub mod worker;
 
 pub use backend::{Redis, RedisBoundaryRef};
+pub use factory::RedisStore;
 pub use shared_state::SharedState;
 pub use template::{OPERATOR, Template};

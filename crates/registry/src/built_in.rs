@@ -1,55 +1,38 @@
-//! Selects the built-in backend for a WriteBoundary's spec.
+//! Passes each of the operator's questions to the store of a WriteBoundary's type.
 
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, BoundaryType, FencedLock, Ledger, WriteBoundary, kinds::WriteBoundarySpecExt,
+    BoundarySpecAdditions, FencedLock, Ledger, WriteBoundary, kinds::WriteBoundarySpecExt,
 };
-use fencedlock_kubernetes::{
-    objects, service_account,
-    service_account::{AccountGuard, SharedAccountState},
-};
+use fencedlock_kubernetes::objects;
 use fencedlock_rules::ledger::Counts;
 use fencedlock_store::{
-    Backend, Backends, ConnectionSource, PermissionReader, StoreError,
+    Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError,
     access::{ConnectionSourceExt, Logins},
-    blocked::BlockedActivations,
 };
 use futures::{FutureExt, future};
 use kube::{Client, ResourceExt};
 
+use super::stores::{STORES, Stores};
+
 /// The built-in backends: PostgreSQL (managed guard or conditional update), MySQL, Kubernetes objects and Redis.
 #[derive(Clone)]
 pub struct BuiltInBackends {
-    client: Client,
-    blocked_activations: BlockedActivations,
-    databases: fencedlock_postgres::Databases,
-    kubernetes: objects::KubernetesState,
-    accounts: SharedAccountState,
-    redis: Arc<fencedlock_redis::SharedState>,
-    mysql: fencedlock_mysql::SharedState,
-    logins: Logins,
+    context: StoreContext,
+    stores: Stores,
 }
 
 impl BuiltInBackends {
     /// Creates backends that use this client to read Secrets and write fences to objects.
     pub fn new(client: Client) -> Self {
-        Self {
-            client,
-            blocked_activations: Arc::default(),
-            databases: fencedlock_postgres::Databases::default(),
-            kubernetes: objects::KubernetesState::default(),
-            accounts: SharedAccountState::default(),
-            redis: Arc::default(),
-            mysql: fencedlock_mysql::SharedState::default(),
-            logins: Logins::default(),
-        }
+        Self { context: StoreContext { client, logins: Logins::default() }, stores: Stores::new() }
     }
 
     /// Sets the API servers, so that the guard of Kubernetes objects is probed at each of them.
     #[must_use]
     pub fn with_servers(mut self, servers: objects::ApiServers) -> Self {
-        self.kubernetes.servers = servers;
+        self.stores.configure_api_server(|store| store.objects.shared.servers = servers);
         self
     }
 
@@ -57,7 +40,7 @@ impl BuiltInBackends {
     #[doc(hidden)]
     #[must_use]
     pub fn with_drain(mut self, drain: Duration) -> Self {
-        self.accounts.drain = drain;
+        self.stores.configure_api_server(|store| store.shared.drain = drain);
         self
     }
 }
@@ -75,36 +58,7 @@ impl Backends for BuiltInBackends {
         additions: &BoundarySpecAdditions,
         lock: Option<&FencedLock>,
     ) -> Option<Arc<dyn Backend>> {
-        let client = &self.client;
-        Some(match boundary.spec.type_ {
-            BoundaryType::Kubernetes => {
-                Arc::new(objects::factory::backend(client, &self.kubernetes, boundary)?)
-            }
-            BoundaryType::ServiceAccount => {
-                Arc::new(AccountGuard::new(client, boundary, &self.kubernetes, &self.accounts)?)
-            }
-            BoundaryType::Redis => {
-                Arc::new(fencedlock_redis::factory::backend(client, &self.redis, boundary)?)
-            }
-            BoundaryType::MySQL => {
-                let has_database_epochs = lock.map(|lock| lock.spec.has_database_epochs());
-                Arc::new(
-                    fencedlock_mysql::factory::backend(client, &self.logins, &self.mysql, boundary)?
-                        .with_additions(additions.clone())
-                        .with_database_epochs(has_database_epochs),
-                )
-            }
-            BoundaryType::Postgres => fencedlock_postgres::factory::backend(
-                client,
-                &self.logins,
-                &self.databases,
-                &self.blocked_activations,
-                boundary,
-                additions,
-                lock,
-            )?,
-            BoundaryType::External => return None,
-        })
+        self.stores.get(boundary.spec.type_)?.backend(&self.context, boundary, additions, lock)
     }
 
     fn opener(
@@ -112,7 +66,9 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         additions: &BoundarySpecAdditions,
     ) -> Option<Arc<dyn Backend>> {
-        Self { logins: self.logins.for_opening(), ..self.clone() }.backend(boundary, additions, None)
+        let context =
+            StoreContext { client: self.context.client.clone(), logins: self.context.logins.for_opening() };
+        self.stores.get(boundary.spec.type_)?.backend(&context, boundary, additions, None)
     }
 
     fn permission_reader(
@@ -120,33 +76,17 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         lock: Option<&FencedLock>,
     ) -> Option<PermissionReader> {
-        let client = &self.client;
-        match boundary.spec.type_ {
-            BoundaryType::Postgres => fencedlock_postgres::factory::permission_reader(
-                client,
-                &self.logins,
-                &self.databases,
-                boundary,
-            ),
-            BoundaryType::MySQL => {
-                fencedlock_mysql::factory::permission_reader(client, &self.logins, &self.mysql, boundary)
-            }
-            BoundaryType::Kubernetes => {
-                objects::factory::permission_reader(client, &self.kubernetes, boundary, lock)
-            }
-            BoundaryType::Redis => {
-                boundary.namespace().map(|_| fencedlock_redis::factory::permission_reader())
-            }
-            BoundaryType::ServiceAccount | BoundaryType::External => None,
-        }
+        self.stores.get(boundary.spec.type_)?.permission_reader(&self.context, boundary, lock)
     }
 
     fn release_orphans(&self) -> future::BoxFuture<'_, Result<usize, StoreError>> {
-        service_account::release_orphans(&self.client, &self.accounts).boxed()
+        let releases: Vec<_> =
+            self.stores.by_type.values().map(|store| store.release_orphans(&self.context)).collect();
+        future::join_all(releases).map(|counts| counts.into_iter().sum::<Result<usize, StoreError>>()).boxed()
     }
 
     fn has_outdated_proof(&self, boundary: &WriteBoundary) -> bool {
-        has_outdated_proof(boundary)
+        self.stores.get(boundary.spec.type_).is_some_and(|store| store.has_outdated_proof(boundary))
     }
 
     fn count_ledger(
@@ -157,21 +97,18 @@ impl Backends for BuiltInBackends {
     }
 
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
-        ledger_trigger(boundary, ledger)
+        self.stores.get(boundary.spec.type_)?.ledger_trigger(boundary, ledger)
     }
 }
 
 /// See [`Backends::has_outdated_proof`].
 pub fn has_outdated_proof(boundary: &WriteBoundary) -> bool {
-    fencedlock_mysql::has_outdated_proof(boundary)
+    STORES.get(boundary.spec.type_).is_some_and(|store| store.has_outdated_proof(boundary))
 }
 
 /// See [`Backends::ledger_trigger`].
 pub fn ledger_trigger(boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {
-    let spec = &boundary.spec;
-    let namespace = boundary.namespace()?;
-    spec.guards_ledger(ledger)
-        .then(|| fencedlock_postgres::trigger(&namespace, &boundary.name_any(), &spec.lock_ref.name))
+    STORES.get(boundary.spec.type_)?.ledger_trigger(boundary, ledger)
 }
 
 /// Methods of [`BuiltInBackends`] that are not part of its released API.
@@ -184,10 +121,60 @@ impl BuiltInBackendsExt for BuiltInBackends {
     fn ledger_connection(&self, boundary: &WriteBoundary) -> Option<ConnectionSource> {
         let ledger = boundary.spec.ledger()?;
         Some(ConnectionSource::from_secret(
-            &self.client,
+            &self.context.client,
             &boundary.namespace()?,
             &ledger.connection,
             "spec.external.ledger.connection.secretKeyRef",
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencedlock_core::{
+        api::BoundaryType,
+        epoch::{Epoch, Holder},
+    };
+    use fencedlock_memory::{MemoryBackends, canary::Flaw};
+    use fencedlock_store::{Activation, ExamineRequest, Handover, Owner, Urgency, proof::conclude};
+    use http::{Request, Response};
+    use k8s_openapi::jiff::Timestamp;
+    use kube::client::Body;
+    use serde_json::json;
+
+    use super::*;
+
+    fn client_without_cluster() -> Client {
+        let not_found = |_: Request<Body>| future::ready(Response::builder().status(404).body(Body::empty()));
+        Client::new(tower::service_fn(not_found), "n")
+    }
+
+    async fn is_proven(backend: &dyn Backend) -> bool {
+        let request = ExamineRequest::default();
+        let report = backend.examine(&request, Urgency::Routine).await.await.unwrap();
+        conclude(&report.examination, None, Some(1), Timestamp::UNIX_EPOCH).1.is_some()
+    }
+
+    #[tokio::test]
+    async fn a_registered_store_is_reached_activated_and_proven() {
+        // The only type that has no store.
+        let spec = json!({"lockRef": {"name": "a"}, "type": "External", "external": {"receiver": "memory"}});
+        let mut boundary = WriteBoundary::new("b", serde_json::from_value(spec).unwrap());
+        boundary.metadata.namespace = Some("n".to_owned());
+        let memory = MemoryBackends::default();
+        let mut backends = BuiltInBackends::new(client_without_cluster());
+        assert!(backends.reader(&boundary).is_none());
+
+        backends.stores.register(BoundaryType::External, Arc::new(memory.clone()));
+
+        let backend = backends.backend(&boundary, &BoundarySpecAdditions::default(), None).unwrap();
+        let owner =
+            Owner { epoch: Epoch::new(7).unwrap(), holder: Some(Holder::new("x").unwrap()), pod_uid: None };
+        assert_eq!(backend.activate(&owner, true).await.unwrap(), Handover::Finished(Activation::Activated));
+        let target = memory.of("n", "b");
+        assert!(target.accepts(7, "x") && !target.accepts(6, "x"));
+        assert!(is_proven(&*backend).await);
+        target.flaw([Flaw::AcceptsStale]);
+        assert!(!is_proven(&*backend).await);
     }
 }

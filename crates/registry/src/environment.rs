@@ -13,8 +13,10 @@ use fencedlock_core::{
     },
     epoch::{Epoch, Holder, claim::claim},
 };
-use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand};
+use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand, WorkerGrant};
 use parking_lot::Mutex;
+
+use super::stores::STORES;
 
 /// The credentials of one worker process, and the types of its lock's boundaries.
 pub struct WorkerEnvironment {
@@ -61,26 +63,19 @@ impl WorkerEnvironment {
     ) -> WorkerCommand {
         let claim = claim(&lock.namespace, &lock.name, epoch, holder);
         let mut command = WorkerCommand { arguments: arguments.to_vec(), ..WorkerCommand::default() };
-        for type_ in BoundaryType::ALL {
-            match type_ {
-                // A claim is harmless without a guard, whereas a login fails if its user does not exist.
-                BoundaryType::Postgres => {
-                    fencedlock_postgres::worker::add_claim(&mut command, &claim, self.delivery);
-                }
-                BoundaryType::MySQL if self.boundaries.iter().any(|(found, _)| *found == type_) => {
-                    let folder = fencedlock_mysql::worker::add_claim(&mut command, &claim);
-                    self.option_files.lock().extend(folder);
-                }
-                BoundaryType::Redis if self.boundaries.contains(&(type_, true)) => {
-                    fencedlock_redis::worker::add_login(&mut command, &self.password, lock, epoch);
-                }
-                BoundaryType::Redis
-                | BoundaryType::MySQL
-                | BoundaryType::Kubernetes
-                | BoundaryType::ServiceAccount
-                | BoundaryType::External => {}
-            }
+        for (&type_, store) in &STORES.by_type {
+            let grant = WorkerGrant {
+                lock,
+                epoch,
+                claim: &claim,
+                delivery: self.delivery,
+                password: &self.password,
+                has_boundary: self.boundaries.iter().any(|(found, _)| *found == type_),
+                is_enforced: self.boundaries.contains(&(type_, true)),
+            };
+            store.prepare_worker(&mut command, &grant);
         }
+        self.option_files.lock().append(&mut command.folders);
         command.set("FENCEDLOCK_EPOCH", epoch.to_string());
         command.set("FENCEDLOCK_HOLDER", holder.as_str());
         command.set("FENCEDLOCK_CLAIM", claim);
@@ -90,15 +85,7 @@ impl WorkerEnvironment {
 
 /// Warnings about a command line that do not depend on the lock, and so can precede the wait for it.
 pub fn startup_warnings(arguments: &[OsString], delivery: ClaimDelivery) -> Vec<String> {
-    let warnings = |type_| match type_ {
-        BoundaryType::Postgres => fencedlock_postgres::worker::warnings(arguments, delivery),
-        BoundaryType::Redis
-        | BoundaryType::MySQL
-        | BoundaryType::Kubernetes
-        | BoundaryType::ServiceAccount
-        | BoundaryType::External => Vec::new(),
-    };
-    BoundaryType::ALL.into_iter().flat_map(warnings).collect()
+    STORES.by_type.values().flat_map(|store| store.worker_warnings(arguments, delivery)).collect()
 }
 
 /// Whether a guard in mode Observe has not reached `epoch` yet. No grant waits for it, so it would count the

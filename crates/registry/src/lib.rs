@@ -1,10 +1,11 @@
 //! The list of stores: the only crate that depends on all of them.
 //!
-//! Start with [`BuiltInBackends`], which selects the backend of a WriteBoundary. [`manual_guards`] does the same for
-//! `fencedlock guard`, and [`environment`] for a worker's command. No rule of a single store may come in.
+//! Start with `stores`, where each store is registered. [`BuiltInBackends`] asks them for the operator, [`manual_guards`]
+//! for `fencedlock guard`, and [`environment`] for a worker's command. No rule of a single store may come in.
 
 mod built_in;
 pub mod environment;
 pub mod manual_guards;
+mod stores;
 
 pub use built_in::{BuiltInBackends, BuiltInBackendsExt, has_outdated_proof, ledger_trigger};

@@ -4,19 +4,13 @@ use fencedlock_core::api::{
     BoundaryType, WriteBoundarySpec,
     kinds::{BoundaryTypeExt, is_built_in},
 };
-use fencedlock_mysql::manual_guard::MySqlManualGuard;
-use fencedlock_postgres::manual_guard::PostgresManualGuard;
-use fencedlock_redis::manual_guard::RedisManualGuard;
 use fencedlock_store::{ConnectionSource, manual_guard::ManualGuard};
+
+use super::stores::STORES;
 
 /// `None` if the type has no guard, or the chart installs it.
 fn for_type(type_: BoundaryType) -> Option<&'static dyn ManualGuard> {
-    match type_ {
-        BoundaryType::Postgres => Some(&PostgresManualGuard),
-        BoundaryType::MySQL => Some(&MySqlManualGuard),
-        BoundaryType::Redis => Some(&RedisManualGuard),
-        BoundaryType::Kubernetes | BoundaryType::ServiceAccount | BoundaryType::External => None,
-    }
+    STORES.get(type_)?.manual_guard()
 }
 
 /// The guard of a boundary, if it has a set-up script.

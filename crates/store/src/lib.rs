@@ -1,7 +1,7 @@
 //! The interface that every store implements, and the machinery that the stores share.
 //!
-//! Start with [`Backend`]; [`step`] defines how every fence moves, and [`StoreError`] how a call fails. No store's
-//! driver may come in.
+//! Start with [`Store`], which gives each boundary its [`Backend`]. [`step`] defines how every fence moves, and
+//! [`StoreError`] how a call fails. No store's driver may come in.
 
 pub mod access;
 pub mod backend;
@@ -24,6 +24,7 @@ pub mod report;
 pub mod resolve;
 pub mod side_effect;
 pub mod sql_rules;
+mod store;
 pub mod weak_map;
 pub mod worker_command;
 pub mod write_access;
@@ -40,3 +41,4 @@ pub use logins::{RefusedLogins, RefusedLoginsExt};
 pub use permissions::PermissionReader;
 pub use replication::Replication;
 pub use report::{ExamineError, Report, ReportExt};
+pub use store::{Store, StoreContext};

@@ -16,7 +16,7 @@ pub(super) mod cluster_exemptions;
 mod coverage;
 mod default_exemptions;
 mod examine;
-pub mod factory;
+mod factory;
 mod named_targets;
 pub(super) mod policies;
 mod poll;
@@ -27,3 +27,4 @@ mod watch;
 
 pub use api_servers::ApiServers;
 pub use backend::{Kubernetes, KubernetesState};
+pub use factory::ObjectStore;

@@ -10,6 +10,7 @@ mod context;
 mod eligibility;
 mod enrolment;
 mod examine;
+mod factory;
 mod handover;
 mod monitor;
 mod pods;
@@ -23,4 +24,5 @@ mod state;
 mod workloads;
 
 pub use context::{AccountGuard, SharedAccountState};
+pub use factory::AccountStore;
 pub use release::release_orphans;
