@@ -39,6 +39,8 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
   -Zunstable-options --report-time --test-threads=$(2) $(TESTS)
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
+# These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
+test-all bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 
 .PHONY: deps
 deps: ## install the system packages that the tests need; without root, print the command

@@ -12,7 +12,8 @@
 #   --only=NAME,…               only these, in a separate directory
 #   --for-demo                  only etcd, kube-apiserver and kubectl, of any supported version
 #
-# The tests cover features of the newest Kubernetes, so older prebuilt binaries are used only if MIN_KUBERNETES allows them.
+# The tests get the newest Kubernetes if its API server is built or prebuilt, and otherwise a prebuilt one from `fallback_kubernetes` on.
+# MIN_KUBERNETES replaces that rule with a fixed minimum: a version, or `newest`.
 # Prints FENCEDLOCK_TOOLS=DIR and KUBEBUILDER_ASSETS=DIR. Progress goes to stderr.
 set -euo pipefail
 
@@ -34,8 +35,8 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-oldest_kubernetes=$(oldest_kubernetes)
-min_kubernetes=${MIN_KUBERNETES:-$(pinned_kubernetes)} min_etcd=3.5
+oldest_kubernetes=$(oldest_kubernetes) fallback_kubernetes=1.34 newest_kubernetes=$(pinned_kubernetes)
+min_kubernetes=${MIN_KUBERNETES:-} min_etcd=3.5
 only='' with_controller_manager='' with_node='' with_older=''
 for arg in "$@"; do
   case $arg in
@@ -79,11 +80,14 @@ is_selected() { [[ -z $only || ,$only, == *,$1,* ]]; }
 # want NAME DIR: NAME is to be had from DIR (relative to the cache, or absolute when it is prebuilt).
 declare -A from=()
 want() { if is_selected "$1"; then from[$1]=$2; fi; }
-# The same for a binary that may be available prebuilt.
+find_in_assets() {
+  [[ -n ${KUBEBUILDER_ASSETS:-} ]] && "$hack/prebuilt.sh" "$1" "$(minimum_version "$1" "$oldest_kubernetes")" "$KUBEBUILDER_ASSETS"
+}
+# Like `want`, for a binary that may be available prebuilt.
 want_or_take() {
   local dir
   is_selected "$1" || return 0
-  if [[ -n ${KUBEBUILDER_ASSETS:-} ]] && dir=$("$hack/prebuilt.sh" "$1" "$(minimum_version "$1" "$oldest_kubernetes")" "$KUBEBUILDER_ASSETS"); then
+  if dir=$(find_in_assets "$1"); then
     want "$1" "$dir"
   elif [[ ! -x $cache/$2/$1 ]] && dir=$("$hack/prebuilt.sh" "$1" "$(minimum_version "$1" "$min_kubernetes")"); then
     want "$1" "$dir"
@@ -92,6 +96,19 @@ want_or_take() {
   fi
 }
 want_kubernetes() { want_or_take "$1" "$controlplane/bin"; }
+
+# Succeeds if the newest API server would have to be compiled. A failed search counts for a day, because each suite runs this script.
+needs_build_of_newest() {
+  local failed_search=$cache/not-prebuilt-$newest_kubernetes
+  if ! is_selected kube-apiserver || [[ -x $cache/$controlplane/bin/kube-apiserver ]] || find_in_assets kube-apiserver >/dev/null; then return 1; fi
+  if [[ -n $(find "$failed_search" -mtime -1 2>/dev/null) ]]; then return 0; fi
+  if "$hack/prebuilt.sh" kube-apiserver "$newest_kubernetes" >/dev/null; then return 1; fi
+  mkdir -p "$cache" && touch "$failed_search"
+}
+# The API server decides for all components, because they support only a small version skew.
+if [[ -z $min_kubernetes ]] && needs_build_of_newest; then min_kubernetes=$fallback_kubernetes; fi
+if [[ ${min_kubernetes:-newest} == newest ]]; then min_kubernetes=$newest_kubernetes; fi
+
 # First, because its download can bring the other two.
 want_kubernetes kube-apiserver
 want_kubernetes etcd

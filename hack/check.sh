@@ -4,6 +4,8 @@
 # usage: hack/check.sh PART SUITE…      the suites are those of `make test`
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# shellcheck source=hack/lib.sh
+. hack/lib.sh
 part=$1
 shift
 
@@ -38,3 +40,4 @@ for other in "$@"; do
     *) echo "  $other" ;;
   esac
 done
+if [[ $suite == *test-cluster ]]; then report_older_kubernetes; fi

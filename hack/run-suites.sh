@@ -8,6 +8,8 @@
 #   --background   runs this suite beside the others, with the CPU time that they leave unused
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# shellcheck source=hack/lib.sh
+. hack/lib.sh
 
 target=${CARGO_TARGET_DIR:-target}
 logs=$target/suites resume='' steps=() background=()
@@ -109,6 +111,7 @@ for suite in "${suites[@]}"; do
   [[ " ${background[*]} " != *" $suite "* ]] || details+=', in the background'
   table+=$(printf '\n%-24s %-14s %s' "$suite" "$result" "$details")
 done
+if [[ " ${suites[*]} " == *' test-cluster '* && -e $logs/test-cluster.log ]]; then report_older_kubernetes; fi
 
 printf '\n%s\n\nsuites: %d passed, %d failed, %d skipped, in %d min\n' "$table" "$passed" "$failed" "$not_run" $((SECONDS / 60))
 if [ "$not_run" != 0 ] && [ -n "${CI:-}" ]; then

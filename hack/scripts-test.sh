@@ -117,13 +117,20 @@ tests="settings=\$(hack/build-tools.sh --only=kube-apiserver) $print_versions"
 new_machine
 control_plane bin 1.29 path
 check "an unsupported version is not used" 1 'needs Go 1.26' "$demo"
+control_plane bin 1.33 path
+check "the tests need a later version than the demo" 1 'needs Go 1.26' "$tests"
 control_plane bin 1.34 path
 check "the demo uses the PATH, without Go" 0 '(from path.*){3}' "$demo"
-check "the tests need the newest version" 1 'needs Go 1.26' "$tests"
+check "the tests fall back to an older version, without a second search" 0 '^build-tools: ready .*from path$' "$tests"
+check "test-all needs the newest version" 1 'needs Go 1.26' "export MIN_KUBERNETES=newest; $tests"
 check "MIN_KUBERNETES allows an older one" 0 'from path' "export MIN_KUBERNETES=1.34; $tests"
 check "PREBUILT disables a source" 1 'needs Go 1.26' "export PREBUILT=conda; $demo"
 control_plane assets 1.31 assets
 check "KUBEBUILDER_ASSETS comes first" 0 '(from assets.*){3}' "export KUBEBUILDER_ASSETS=assets; $demo"
+control_plane .cache/tools/bin 1.34 path
+check "the checks that need a later version are named" 0 'v1.34.*fencedlock-carry.*make test-all' '. hack/lib.sh; report_older_kubernetes'
+control_plane .cache/tools/bin "$newest" path
+check "the newest version leaves none out" 0 '^$' '. hack/lib.sh; report_older_kubernetes'
 
 new_machine
 control_plane package/bin 1.34 conda
@@ -131,6 +138,7 @@ control_plane archive "$newest" envtest
 stand_in bin/micromamba 'while [ "$1" != --prefix ]; do shift; done; cp -r package "$2"'
 stand_in bin/setup-envtest 'realpath archive'
 check "conda-forge comes before setup-envtest" 0 '(from conda.*){3}' "$demo"
+check "MIN_KUBERNETES starts no search for a later version" 0 'from conda' "export MIN_KUBERNETES=1.34; $tests"
 check "setup-envtest has what conda-forge lacks" 0 'from envtest' "$tests"
 rm bin/setup-envtest
 check "its download is reused" 0 '(from envtest.*){3}' "$demo"
