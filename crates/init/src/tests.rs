@@ -1,5 +1,5 @@
 //! The decisions of `plan`. The generated files are applied to real servers in tests/cluster/init.rs
-//! and tests/mysql/init.rs.
+//! and crates/mysql/tests/mysql/init.rs.
 
 use fencedlock_core::api::LockClass;
 use fencedlock_store::catalogue::{Catalogue, Role, Table};
