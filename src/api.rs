@@ -58,7 +58,7 @@ pub mod conditions {
     #[doc(hidden)]
     pub use fencedlock_core::api::conditions::truncate_to_seconds as truncate;
     pub use fencedlock_core::api::conditions::{
-        Finding, MAX_MESSAGE, Truth, find, merge, printable, shorten, truncate_to_seconds,
+        ConditionDraft as Finding, MAX_MESSAGE, Truth, find, merge, printable, shorten, truncate_to_seconds,
     };
 
     pub mod boundary {

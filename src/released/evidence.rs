@@ -3,7 +3,7 @@
 use fencedlock_core::{
     api::{
         BoundaryType, FencedLockStatus, LimitName, RiskAcceptance, WriteBoundarySpec, WriteBoundaryStatus,
-        conditions::{Finding, reason},
+        conditions::{ConditionDraft, reason},
     },
     epoch::{
         Epoch, Holder,
@@ -198,7 +198,7 @@ pub struct BoundaryFacts<'a> {
     pub accepted: Option<(&'a RiskAcceptance, acceptance::ExpiryState)>,
     /// The `Reconciled` condition of an external receiver's ledger. `None` keeps the one recorded for this
     /// generation.
-    pub reconciled: Option<&'a Finding>,
+    pub reconciled: Option<&'a ConditionDraft>,
     /// The object's generation.
     pub generation: Option<i64>,
 }

@@ -8,7 +8,7 @@
 use fencedlock_core::{
     api::{
         BoundaryVerdict, Fenced, FencedLockSpec, Limit, LimitName, LockClass, Verdict, WriteBoundaryStatus,
-        conditions::{Finding, Truth, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
     },
     util::text::{and_more, shorten},
 };
@@ -42,10 +42,10 @@ impl Fencing {
     }
 
     /// The `Fenced` condition.
-    pub fn condition(&self) -> Finding {
+    pub fn condition(&self) -> ConditionDraft {
         let status =
             if lock::is_pending(self.reason) { Truth::Unknown } else { (self.fenced == Fenced::Yes).into() };
-        Finding::new(on_lock::FENCED, status, self.reason, &self.message)
+        ConditionDraft::new(on_lock::FENCED, status, self.reason, &self.message)
     }
 }
 

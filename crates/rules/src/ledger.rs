@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencedlock_core::{
     api::{
         Ledger, ShortDuration,
-        conditions::{Finding, Truth, boundary as on_boundary, reason},
+        conditions::{ConditionDraft, Truth, boundary as on_boundary, reason},
     },
     util::text::shorten,
 };
@@ -62,10 +62,11 @@ pub fn is_fenced(counts: &Counts, guards: &[String]) -> bool {
 }
 
 /// Computes the `Reconciled` condition.
-pub fn reconciled(facts: &LedgerFacts<'_>) -> Finding {
+pub fn reconciled(facts: &LedgerFacts<'_>) -> ConditionDraft {
     let LedgerFacts { ledger, guards, seen } = *facts;
     let table = format!("{}.{}", ledger.schema, ledger.table);
-    let finding = |truth, reason, text: String| Finding::new(on_boundary::RECONCILED, truth, reason, text);
+    let finding =
+        |truth, reason, text: String| ConditionDraft::new(on_boundary::RECONCILED, truth, reason, text);
     let counts = match seen {
         LedgerState::NotYet => {
             return finding(

@@ -342,7 +342,7 @@ impl From<bool> for Truth {
 
 /// A condition without its time, as the pure rules produce it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct ConditionDraft {
     /// The condition's type.
     pub type_: &'static str,
     /// Its status.
@@ -353,8 +353,8 @@ pub struct Finding {
     pub message: String,
 }
 
-impl Finding {
-    /// Creates a finding.
+impl ConditionDraft {
+    /// Creates a condition.
     pub fn new(
         type_: &'static str,
         status: impl Into<Truth>,
@@ -373,7 +373,7 @@ pub const MAX_MESSAGE: usize = 512;
 /// the status changed, and has whole seconds. Types without a finding are dropped.
 pub fn merge(
     before: &[Condition],
-    findings: Vec<Finding>,
+    findings: Vec<ConditionDraft>,
     generation: Option<i64>,
     now: Timestamp,
 ) -> Vec<Condition> {
@@ -417,8 +417,9 @@ mod tests {
     /// A transition time moves only when the status flips.
     #[test]
     fn a_transition_time_moves_only_when_the_status_flips() {
-        let finding =
-            |status: bool, message: &str| vec![Finding::new(lock::READY, status, reason::EVALUATED, message)];
+        let finding = |status: bool, message: &str| {
+            vec![ConditionDraft::new(lock::READY, status, reason::EVALUATED, message)]
+        };
         let first = merge(&[], finding(true, "one"), Some(1), at(100));
         assert_eq!(
             first[0].last_transition_time,

@@ -8,7 +8,7 @@ use fencedlock_core::{
     api,
     api::{
         Drill, Fence, FencedLock, RefusedWrites, RiskAcceptance, WriteBoundary, WriteBoundaryStatus,
-        conditions::Finding,
+        conditions::ConditionDraft,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
     },
     epoch::Epoch,
@@ -87,7 +87,7 @@ pub(crate) struct BoundarySnapshot<'a> {
     /// Guards in the same store whose WriteBoundary was deleted.
     pub(crate) orphans: Vec<Orphan>,
     /// The `Reconciled` condition, from the ledger of a receiver that cannot refuse writes.
-    pub reconciled: Option<Finding>,
+    pub reconciled: Option<ConditionDraft>,
     /// The time of the decision.
     pub now: Timestamp,
 }

@@ -6,7 +6,7 @@
 use fencedlock_core::{
     api::{
         BoundaryStatus, FencedLock, FencedLockStatus, LockAdditions, LockClass, MAX_BOUNDARIES, Verdict,
-        conditions::{Finding, Truth, find, is_false, lock as on_lock, merge, reason},
+        conditions::{ConditionDraft, Truth, find, is_false, lock as on_lock, merge, reason},
         kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
     epoch::{
@@ -282,7 +282,7 @@ struct Assessment {
     ownership: Ownership,
     owner: OwnerUnique,
     rollback: Option<(&'static str, String)>,
-    health: Vec<Finding>,
+    health: Vec<ConditionDraft>,
 }
 
 fn assess(

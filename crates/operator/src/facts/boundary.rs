@@ -1,6 +1,6 @@
 //! Gathers the inputs to a decision about one write boundary.
 
-use fencedlock_core::api::{FencedLock, LimitName, WriteBoundary, conditions::Finding};
+use fencedlock_core::api::{FencedLock, LimitName, WriteBoundary, conditions::ConditionDraft};
 use fencedlock_rules::{conditions::health::StoreHealth, evidence::LockState, schema::FieldError};
 use fencedlock_store::{Activation, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
@@ -27,7 +27,7 @@ pub(crate) fn gather<'a>(
     lock: Option<&'a FencedLock>,
     lock_state: LockState,
     field_errors: Vec<FieldError>,
-    reconciled: Option<Finding>,
+    reconciled: Option<ConditionDraft>,
 ) -> BoundarySnapshot<'a> {
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fencedlock_core::api::{
     GuardMode, Ledger, WriteBoundary,
-    conditions::{Finding, boundary as on_boundary, find, reason},
+    conditions::{ConditionDraft, boundary as on_boundary, find, reason},
     kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
 };
 use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The new `Reconciled` condition (`None` keeps the existing one) and the requeue delay.
-pub(crate) type LedgerResult = (Option<Finding>, Duration);
+pub(crate) type LedgerResult = (Option<ConditionDraft>, Duration);
 
 /// Evaluates a boundary's ledger. Returns `None` if it declares none.
 pub(crate) fn evaluate(shard: &Shard, key: &Key, boundary: &WriteBoundary) -> Option<LedgerResult> {

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{
         BoundaryAdditions, BoundaryVerdict, Extended, FencedLock, Problem, ProblemExt, ReplicationStatus,
         WriteBoundary, WriteBoundaryStatus, conditions,
-        conditions::{Finding, Truth, boundary as on_boundary, reason},
+        conditions::{ConditionDraft, Truth, boundary as on_boundary, reason},
         kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
     },
     with_fields,
@@ -320,8 +320,8 @@ async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<Requ
     let before = object.data.pointer("/status/conditions").cloned().unwrap_or_default();
     let before: Vec<_> = serde_json::from_value(before).unwrap_or_default();
     let findings = vec![
-        Finding::new(on_boundary::READY, Truth::False, reason::MALFORMED, &message),
-        Finding::new(on_boundary::PROVEN, Truth::False, reason::MALFORMED, &message),
+        ConditionDraft::new(on_boundary::READY, Truth::False, reason::MALFORMED, &message),
+        ConditionDraft::new(on_boundary::PROVEN, Truth::False, reason::MALFORMED, &message),
     ];
     let fields = json!({
         "observedGeneration": generation,

@@ -3,7 +3,7 @@
 use fencedlock_core::{
     api::{
         BoundaryVerdict, RiskAcceptance, conditions,
-        conditions::{Finding, Truth, boundary as on_boundary, find, reason},
+        conditions::{ConditionDraft, Truth, boundary as on_boundary, find, reason},
         kinds::BoundaryTypeExt,
     },
     util::text::shorten,
@@ -25,7 +25,7 @@ pub fn boundary(
     now: Timestamp,
 ) -> Vec<Condition> {
     let evaluation = facts.judged;
-    let mut findings = vec![Finding::new(
+    let mut findings = vec![ConditionDraft::new(
         on_boundary::READY,
         true,
         reason::EVALUATED,
@@ -36,7 +36,7 @@ pub fn boundary(
         _ if is_pending(evaluation.reason) => Truth::Unknown,
         _ => Truth::False,
     };
-    findings.push(Finding::new(on_boundary::PROVEN, proven, evaluation.reason, &evaluation.message));
+    findings.push(ConditionDraft::new(on_boundary::PROVEN, proven, evaluation.reason, &evaluation.message));
     let accepted = facts.accepted.map(|(accepted, term)| acceptance_lasts(accepted, term));
     // An external receiver has no guard and no fence, so it gets no conditions about them.
     if !facts.type_.kind().can_refuse {
@@ -72,7 +72,7 @@ pub fn boundary(
     all
 }
 
-fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) -> Finding {
+fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) -> ConditionDraft {
     let accepted_by = shorten(&accepted.accepted_by, 80);
     let expires = accepted.expires.0;
     let (lasts, reason, message) = match term {
@@ -93,7 +93,7 @@ fn acceptance_lasts(accepted: &RiskAcceptance, term: acceptance::ExpiryState) ->
             format!("the risk acceptance by {accepted_by} expired on {expires}: renew spec.riskAcceptance"),
         ),
     };
-    Finding::new(on_boundary::ACCEPTANCE_LASTS, lasts, reason, message)
+    ConditionDraft::new(on_boundary::ACCEPTANCE_LASTS, lasts, reason, message)
 }
 
 /// The conditions about the guard itself, in the order in which they are shown.
@@ -106,9 +106,10 @@ const GUARD_KINDS: [&str; 4] = [
 
 /// The conditions about the guard itself. Until this process has examined the guard, omits those that already
 /// have a known status for this generation, so that the caller keeps them.
-fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Condition]) -> Vec<Finding> {
+fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Condition]) -> Vec<ConditionDraft> {
     let kinds = GUARD_KINDS;
-    let unknown = |kind| Finding::new(kind, Truth::Unknown, facts.judged.reason, &facts.judged.message);
+    let unknown =
+        |kind| ConditionDraft::new(kind, Truth::Unknown, facts.judged.reason, &facts.judged.message);
     let observed = match facts.evidence {
         Evidence::Seen(observed) if observed.examined => observed,
         unseen => {
@@ -123,7 +124,7 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
                 && !matches!(reason, reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED)
             {
                 findings.retain(|finding| finding.type_ != on_boundary::GUARD_INSTALLED);
-                findings.push(Finding::new(
+                findings.push(ConditionDraft::new(
                     on_boundary::GUARD_INSTALLED,
                     Truth::Unknown,
                     reason::INCONCLUSIVE,
@@ -135,8 +136,8 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
     };
     let condition_for =
         |kind, problem: Option<(&'static str, &String)>, good: (&'static str, &str)| match problem {
-            Some((reason, text)) => Finding::new(kind, false, reason, text),
-            None => Finding::new(kind, true, good.0, good.1),
+            Some((reason, text)) => ConditionDraft::new(kind, false, reason, text),
+            None => ConditionDraft::new(kind, true, good.0, good.1),
         };
     let altered = observed.guard_altered.as_ref().map(|text| (reason::GUARD_ALTERED, text));
     let shared = observed.shared.as_ref().map(|text| (reason::TARGET_SHARED, text));
@@ -159,16 +160,16 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
     };
     vec![
         match &observed.unfinished {
-            _ if let Some((reason, cause)) = withheld => Finding::new(kinds[0], false, reason, cause),
+            _ if let Some((reason, cause)) = withheld => ConditionDraft::new(kinds[0], false, reason, cause),
             Some(cause) if altered.or(shared).is_none() => {
-                Finding::new(kinds[0], Truth::Unknown, reason::INCONCLUSIVE, cause)
+                ConditionDraft::new(kinds[0], Truth::Unknown, reason::INCONCLUSIVE, cause)
             }
             _ => condition_for(kinds[0], altered.or(shared), (reason::INSTALLED, &installed)),
         },
         if is_keyed { issues_epochs(observed) } else { activated(facts, observed) },
         match &observed.unfinished {
             Some(cause) if bypass.is_none() => {
-                Finding::new(kinds[2], Truth::Unknown, reason::INCONCLUSIVE, cause)
+                ConditionDraft::new(kinds[2], Truth::Unknown, reason::INCONCLUSIVE, cause)
             }
             _ => condition_for(
                 kinds[2],
@@ -177,7 +178,7 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
             ),
         },
         match &observed.unfinished {
-            Some(cause) => Finding::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause),
+            Some(cause) => ConditionDraft::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause),
             None => condition_for(kinds[3], volatile, (reason::DURABLE, durable)),
         },
     ]
@@ -210,19 +211,19 @@ fn taken_by_owner(observed: &evidence::BoundaryFindings) -> (Truth, &'static str
 }
 
 /// The `Activated` condition for a lock with `epochs: Database`. It names no epoch, which would keep changing.
-fn issues_epochs(observed: &evidence::BoundaryFindings) -> Finding {
+fn issues_epochs(observed: &evidence::BoundaryFindings) -> ConditionDraft {
     if observed.refuses_takes() {
         let message =
             "takes are refused, because the epoch sequence is behind the fences: run fencedlock recover";
-        return Finding::new(on_boundary::ACTIVATED, Truth::Unknown, reason::TAKES_REFUSED, message);
+        return ConditionDraft::new(on_boundary::ACTIVATED, Truth::Unknown, reason::TAKES_REFUSED, message);
     }
     let message = "nothing to activate: workers take the fence of each key (fencedlock.take_key)";
-    Finding::new(on_boundary::ACTIVATED, true, reason::DATABASE_EPOCHS, message)
+    ConditionDraft::new(on_boundary::ACTIVATED, true, reason::DATABASE_EPOCHS, message)
 }
 
-fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryFindings) -> Finding {
+fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryFindings) -> ConditionDraft {
     let condition = |status: Truth, reason, message: String| {
-        Finding::new(on_boundary::ACTIVATED, status, reason, message)
+        ConditionDraft::new(on_boundary::ACTIVATED, status, reason, message)
     };
     match facts.lock {
         LockState::Taken => {

@@ -1,7 +1,7 @@
 //! Inputs for computing the conditions of locks and boundaries.
 
 use fencedlock_core::{
-    api::{BoundaryType, LockClass, RiskAcceptance, Rollout, conditions::Finding},
+    api::{BoundaryType, LockClass, RiskAcceptance, Rollout, conditions::ConditionDraft},
     epoch::{
         Epoch, Holder,
         grant::GrantOutcome,
@@ -76,7 +76,7 @@ pub struct LockFacts<'a> {
     /// The error, if the boundaries that refer to the lock could not be listed.
     pub boundaries_unread: Option<&'a str>,
     /// The `EpochActive` condition, as computed by [`ownership`](super::ownership).
-    pub epoch_active: &'a Finding,
+    pub epoch_active: &'a ConditionDraft,
     /// Whether the holder is a single run of a single process.
     pub owner: &'a OwnerUnique,
     /// The reason and message for `EpochMonotonic=False`, if epochs went backwards.
@@ -110,7 +110,7 @@ pub struct BoundaryFacts<'a> {
     pub accepted: Option<(&'a RiskAcceptance, acceptance::ExpiryState)>,
     /// The `Reconciled` condition of an external receiver's ledger. `None` keeps the one recorded for this
     /// generation.
-    pub reconciled: Option<&'a Finding>,
+    pub reconciled: Option<&'a ConditionDraft>,
     /// The object's generation.
     pub generation: Option<i64>,
 }

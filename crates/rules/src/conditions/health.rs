@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         WriteBoundary,
-        conditions::{Finding, Truth, boundary as on_boundary, find, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, boundary as on_boundary, find, lock as on_lock, reason},
         kinds::BoundaryTypeExt,
     },
     epoch::term::LeaseView,
@@ -24,7 +24,11 @@ pub struct StoreHealth {
 }
 
 /// The conditions of a boundary. Those without a result stay as they are recorded.
-pub fn of_boundary(boundary: &WriteBoundary, evidence: &Evidence, health: &StoreHealth) -> Vec<Finding> {
+pub fn of_boundary(
+    boundary: &WriteBoundary,
+    evidence: &Evidence,
+    health: &StoreHealth,
+) -> Vec<ConditionDraft> {
     let reachable = match &health.answers {
         Some(Ok(())) => Some(store_answers()),
         Some(Err(error)) => {
@@ -33,13 +37,13 @@ pub fn of_boundary(boundary: &WriteBoundary, evidence: &Evidence, health: &Store
                  proof counts until spec.proof.maxAge",
                 shorten(error, 240)
             );
-            Some(Finding::new(on_boundary::REACHABLE, false, reason::STORE_UNREACHABLE, message))
+            Some(ConditionDraft::new(on_boundary::REACHABLE, false, reason::STORE_UNREACHABLE, message))
         }
         None => known_reachability(boundary, evidence),
     };
     let can_terminate = match &health.can_terminate {
         Some(Ok(())) => None,
-        Some(Err(cause)) => Some(Finding::new(
+        Some(Err(cause)) => Some(ConditionDraft::new(
             on_boundary::CAN_TERMINATE_OWNER,
             false,
             reason::TERMINATION_UNAVAILABLE,
@@ -51,7 +55,7 @@ pub fn of_boundary(boundary: &WriteBoundary, evidence: &Evidence, health: &Store
 }
 
 /// The conditions that a lock takes over from the statuses of its boundaries.
-pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Finding> {
+pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<ConditionDraft> {
     let stores: Vec<_> = boundaries
         .iter()
         .filter(|(_, boundary, _)| boundary.spec.type_.kind().is_outside_cluster)
@@ -60,7 +64,7 @@ pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Finding>
     let all_answer = !stores.is_empty() && stores.iter().all(|(_, finding)| finding.is_some());
     let reachable = first_fault(stores).or_else(|| {
         let message = "the store of every write boundary answers the operator";
-        all_answer.then(|| Finding::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
+        all_answer.then(|| ConditionDraft::new(on_lock::REACHABLE, true, reason::STORE_ANSWERS, message))
     });
     let can_terminate = boundaries
         .iter()
@@ -69,29 +73,31 @@ pub fn of_lock(boundaries: &[(&str, &WriteBoundary, &Evidence)]) -> Vec<Finding>
 }
 
 /// The first false condition, with the name of its boundary and the number of others.
-fn first_fault<'a>(findings: impl IntoIterator<Item = (&'a str, Option<Finding>)>) -> Option<Finding> {
+fn first_fault<'a>(
+    findings: impl IntoIterator<Item = (&'a str, Option<ConditionDraft>)>,
+) -> Option<ConditionDraft> {
     let mut faults = findings.into_iter().filter_map(|(name, finding)| {
         Some((name, finding.filter(|finding| finding.status == Truth::False)?))
     });
     let (name, first) = faults.next()?;
     let message = format!("write boundary {name:?}: {}{}", first.message, and_more(faults.count()));
-    Some(Finding { message, ..first })
+    Some(ConditionDraft { message, ..first })
 }
 
 /// The recorded `Reachable` condition. Until there is one, an examination shows that the store answers.
-fn known_reachability(boundary: &WriteBoundary, evidence: &Evidence) -> Option<Finding> {
+fn known_reachability(boundary: &WriteBoundary, evidence: &Evidence) -> Option<ConditionDraft> {
     let was_examined = matches!(evidence, Evidence::Seen(findings) if findings.examined);
     recorded(boundary, on_boundary::REACHABLE)
         .or_else(|| (was_examined && boundary.spec.type_.kind().is_outside_cluster).then(store_answers))
 }
 
-fn store_answers() -> Finding {
-    Finding::new(on_boundary::REACHABLE, true, reason::STORE_ANSWERS, "the store answers the operator")
+fn store_answers() -> ConditionDraft {
+    ConditionDraft::new(on_boundary::REACHABLE, true, reason::STORE_ANSWERS, "the store answers the operator")
 }
 
-fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<Finding> {
+fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<ConditionDraft> {
     let condition = find(&boundary.status.as_ref()?.conditions, type_)?;
-    Some(Finding::new(
+    Some(ConditionDraft::new(
         type_,
         Truth::of(&condition.status),
         reason::known(&condition.reason)?,
@@ -101,7 +107,7 @@ fn recorded(boundary: &WriteBoundary, type_: &'static str) -> Option<Finding> {
 
 /// The `LeaseRenewed` condition, if the Lease has a holder. `has_lapsed` means that this process has seen no
 /// renewal for longer than the Lease lasts.
-pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) -> Option<Finding> {
+pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) -> Option<ConditionDraft> {
     let holder = lease.holder.as_ref().ok()?.as_ref()?;
     let since = lease.renew_time.or(lease.acquire_time).map(|at| format!(" since {at}")).unwrap_or_default();
     let stopped = format!(
@@ -111,8 +117,8 @@ pub fn lease_renewed(lease: &LeaseView, has_lapsed: bool, before: &[Condition]) 
     );
     // A process that has only just started keeps the recorded finding.
     Some(if has_lapsed || reports_lapse(before, &stopped) {
-        Finding::new(on_lock::LEASE_RENEWED, false, reason::RENEWALS_STOPPED, stopped)
+        ConditionDraft::new(on_lock::LEASE_RENEWED, false, reason::RENEWALS_STOPPED, stopped)
     } else {
-        Finding::new(on_lock::LEASE_RENEWED, true, reason::RENEWING, "the holder renews its Lease")
+        ConditionDraft::new(on_lock::LEASE_RENEWED, true, reason::RENEWING, "the holder renews its Lease")
     })
 }

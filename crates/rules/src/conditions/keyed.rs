@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         FencedLockStatus, KeyFences,
-        conditions::{Finding, Truth, find, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
     },
     epoch::{Epoch, EpochFloor},
     util::text::{shorten, truncate_to_seconds},
@@ -77,7 +77,7 @@ pub fn keyed_ownership(
 }
 
 fn without_owner(status: Truth, reason: &'static str, message: &str) -> Ownership {
-    let active = Finding::new(on_lock::EPOCH_ACTIVE, status, reason, message);
+    let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, message);
     Ownership { active, status: None, stuck: None, until: None }
 }
 

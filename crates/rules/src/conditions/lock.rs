@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         BoundaryVerdict, LockClass, Rollout, Verdict, conditions,
-        conditions::{Finding, Truth, find, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, find, lock as on_lock, reason},
     },
     util::text,
 };
@@ -28,7 +28,7 @@ pub fn lock(
 ) -> (Vec<Condition>, Option<Timestamp>) {
     let (stalled, until) = stalled(facts, before, now);
     let mut findings = vec![ready(facts, stalled.as_ref())];
-    findings.push(Finding::new(
+    findings.push(ConditionDraft::new(
         on_lock::COMPLIANT,
         facts.judgement.compliant,
         facts.judgement.reason,
@@ -36,7 +36,7 @@ pub fn lock(
     ));
     findings.extend([registered(facts), enforced(facts), fencing.condition()]);
     findings.extend([facts.epoch_active.clone(), epoch_monotonic(facts)]);
-    findings.push(Finding::new(
+    findings.push(ConditionDraft::new(
         on_lock::OWNER_UNIQUE,
         facts.owner.status,
         facts.owner.reason,
@@ -50,17 +50,17 @@ pub fn lock(
     (conditions::merge(&retained, findings, facts.generation, now), until)
 }
 
-fn ready(facts: &LockFacts<'_>, stalled: Option<&Finding>) -> Finding {
+fn ready(facts: &LockFacts<'_>, stalled: Option<&ConditionDraft>) -> ConditionDraft {
     let waits = facts.rollout == Rollout::Block && facts.judgement.compliant != Truth::True;
     if waits || stalled.is_some() {
         let message =
             format!("rollout: Block waits until the lock is compliant: {}", facts.judgement.message);
-        return Finding::new(on_lock::READY, false, reason::PROVING, message);
+        return ConditionDraft::new(on_lock::READY, false, reason::PROVING, message);
     }
     let message = facts
         .not_carried_out
         .unwrap_or("this generation was evaluated: see the Compliant condition for the verdict");
-    Finding::new(on_lock::READY, true, reason::EVALUATED, message)
+    ConditionDraft::new(on_lock::READY, true, reason::EVALUATED, message)
 }
 
 /// The `Stalled` condition, set only with `rollout: Block`. It is `False` when a bad verdict appears and
@@ -69,7 +69,7 @@ fn stalled(
     facts: &LockFacts<'_>,
     before: &[Condition],
     now: Timestamp,
-) -> (Option<Finding>, Option<Timestamp>) {
+) -> (Option<ConditionDraft>, Option<Timestamp>) {
     let finding =
         matches!(facts.judgement.verdict, Verdict::Violated | Verdict::Invalid | Verdict::Unenforced);
     if facts.rollout != Rollout::Block || !finding {
@@ -81,17 +81,22 @@ fn stalled(
     let due = since.checked_add(STALL_AFTER).unwrap_or(since);
     if already || due <= now {
         return (
-            Some(Finding::new(on_lock::STALLED, true, facts.judgement.reason, &facts.judgement.message)),
+            Some(ConditionDraft::new(
+                on_lock::STALLED,
+                true,
+                facts.judgement.reason,
+                &facts.judgement.message,
+            )),
             None,
         );
     }
     let message = format!("the rollout fails at {due} unless this changes: {}", facts.judgement.message);
-    (Some(Finding::new(on_lock::STALLED, false, reason::WAITING, message)), Some(due))
+    (Some(ConditionDraft::new(on_lock::STALLED, false, reason::WAITING, message)), Some(due))
 }
 
-fn registered(facts: &LockFacts<'_>) -> Finding {
+fn registered(facts: &LockFacts<'_>) -> ConditionDraft {
     let condition = |holds: bool, reason, message: String| {
-        Finding::new(on_lock::BOUNDARY_REGISTERED, holds, reason, message)
+        ConditionDraft::new(on_lock::BOUNDARY_REGISTERED, holds, reason, message)
     };
     if facts.class == LockClass::EfficiencyOnly {
         return condition(
@@ -114,7 +119,7 @@ fn registered(facts: &LockFacts<'_>) -> Finding {
     }
     if let Some(cause) = facts.boundaries_unread {
         let message = format!("the operator could not read the write boundaries: {cause}");
-        return Finding::new(on_lock::BOUNDARY_REGISTERED, Truth::Unknown, reason::FORBIDDEN, message);
+        return ConditionDraft::new(on_lock::BOUNDARY_REGISTERED, Truth::Unknown, reason::FORBIDDEN, message);
     }
     match facts.boundaries.iter().find(|r| !r.listed) {
         Some(extra) => condition(
@@ -134,9 +139,9 @@ fn registered(facts: &LockFacts<'_>) -> Finding {
     }
 }
 
-fn enforced(facts: &LockFacts<'_>) -> Finding {
+fn enforced(facts: &LockFacts<'_>) -> ConditionDraft {
     let condition = |status: Truth, reason, message: &str| {
-        Finding::new(on_lock::BOUNDARY_ENFORCED, status, reason, message)
+        ConditionDraft::new(on_lock::BOUNDARY_ENFORCED, status, reason, message)
     };
     let required: Vec<_> = facts.boundaries.iter().collect();
     let evaluations = || {
@@ -176,13 +181,13 @@ fn enforced(facts: &LockFacts<'_>) -> Finding {
     condition(status, facts.judgement.reason, &facts.judgement.message)
 }
 
-fn epoch_monotonic(facts: &LockFacts<'_>) -> Finding {
+fn epoch_monotonic(facts: &LockFacts<'_>) -> ConditionDraft {
     match (facts.went_back, facts.takes_refused) {
-        (Some((reason, message)), _) => Finding::new(on_lock::EPOCH_MONOTONIC, false, reason, message),
+        (Some((reason, message)), _) => ConditionDraft::new(on_lock::EPOCH_MONOTONIC, false, reason, message),
         (None, Some(message)) => {
-            Finding::new(on_lock::EPOCH_MONOTONIC, Truth::Unknown, reason::TAKES_REFUSED, message)
+            ConditionDraft::new(on_lock::EPOCH_MONOTONIC, Truth::Unknown, reason::TAKES_REFUSED, message)
         }
-        (None, None) => Finding::new(
+        (None, None) => ConditionDraft::new(
             on_lock::EPOCH_MONOTONIC,
             true,
             reason::NEVER_WENT_BACK,
@@ -198,7 +203,7 @@ pub fn malformed_lock(
     generation: Option<i64>,
     now: Timestamp,
 ) -> Vec<Condition> {
-    let condition = |type_, status: Truth| Finding::new(type_, status, reason::MALFORMED, message);
+    let condition = |type_, status: Truth| ConditionDraft::new(type_, status, reason::MALFORMED, message);
     let findings = vec![
         condition(on_lock::READY, Truth::False),
         condition(on_lock::COMPLIANT, Truth::False),
@@ -279,8 +284,8 @@ mod tests {
         owner: &'a OwnerUnique,
         generation: i64,
     ) -> LockFacts<'a> {
-        static RELEASED: LazyLock<Finding> =
-            LazyLock::new(|| Finding::new(on_lock::EPOCH_ACTIVE, false, reason::RELEASED, "nobody"));
+        static RELEASED: LazyLock<ConditionDraft> =
+            LazyLock::new(|| ConditionDraft::new(on_lock::EPOCH_ACTIVE, false, reason::RELEASED, "nobody"));
         LockFacts {
             judgement: evaluation,
             class: LockClass::CorrectnessCritical,

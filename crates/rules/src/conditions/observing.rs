@@ -3,7 +3,7 @@
 
 use fencedlock_core::api::{
     WriteBoundary, conditions,
-    conditions::{Finding, boundary as on_boundary, reason},
+    conditions::{ConditionDraft, boundary as on_boundary, reason},
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
@@ -48,7 +48,7 @@ pub fn of_boundary(
     let Some(ObserveFindings { logins, warns }) = findings else { return recorded };
     let warnings = warns.then(|| {
         let message = "the API server warns each pod whose write mode Enforce would refuse";
-        Finding::new(on_boundary::WARNINGS_ACTIVE, true, reason::OBSERVING, message)
+        ConditionDraft::new(on_boundary::WARNINGS_ACTIVE, true, reason::OBSERVING, message)
     });
     conditions::merge(
         &recorded,
@@ -58,11 +58,11 @@ pub fn of_boundary(
     )
 }
 
-fn writers_listed(logins: Logins) -> Finding {
+fn writers_listed(logins: Logins) -> ConditionDraft {
     match logins {
         Logins::Unlisted(names) => {
             let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
-            Finding::new(on_boundary::WRITERS_LISTED, false, reason::WRITER_NOT_LISTED, message)
+            ConditionDraft::new(on_boundary::WRITERS_LISTED, false, reason::WRITER_NOT_LISTED, message)
         }
         Logins::Listed { workers, administrators } => {
             let groups = [("workers", workers), ("administrators", administrators)];
@@ -76,7 +76,7 @@ fn writers_listed(logins: Logins) -> Finding {
             } else {
                 format!("Of the logins that may write, only {} need a claim", named.join(" and "))
             };
-            Finding::new(on_boundary::WRITERS_LISTED, true, reason::WRITERS_LISTED, message)
+            ConditionDraft::new(on_boundary::WRITERS_LISTED, true, reason::WRITERS_LISTED, message)
         }
     }
 }

@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         FencedLockStatus, OwnerGrant, OwnerStatus,
-        conditions::{Finding, find, lock as on_lock, reason},
+        conditions::{ConditionDraft, find, lock as on_lock, reason},
     },
     epoch::{
         grant::GrantOutcome,
@@ -33,7 +33,7 @@ pub(super) const BLOCKED_AFTER: SignedDuration = SignedDuration::from_secs(30);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ownership {
     /// The condition `EpochActive`.
-    pub active: Finding,
+    pub active: ConditionDraft,
     /// The owner, shortened for table output. `None` if the lock has no holder.
     pub status: Option<OwnerStatus>,
     /// The verdict's reason and message, if the lock is stuck. The message gives the start time, location,
@@ -71,7 +71,7 @@ pub fn ownership(
     let EpochActive { status, reason, message, delay, boundary } =
         retain_failure(facts, before, condition, generation);
     let earlier = before.owner.as_ref();
-    let active = Finding::new(on_lock::EPOCH_ACTIVE, status, reason, &message);
+    let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, status, reason, &message);
     // If the previous status has no `owner` field, take the start time from its condition.
     let previous_condition = find(&before.conditions, on_lock::EPOCH_ACTIVE)
         .filter(|old| earlier.is_none() && old.reason == reason);

@@ -4,7 +4,7 @@
 use fencedlock_core::{
     api::{
         FencedLockStatus, OwnerGrant, OwnerStatus,
-        conditions::{Finding, Truth, lock as on_lock, reason},
+        conditions::{ConditionDraft, Truth, lock as on_lock, reason},
     },
     epoch::{Epoch, EpochFloor},
     util::{text, text::shorten},
@@ -86,7 +86,8 @@ pub fn external_ownership(
         )
     });
     if let Some(message) = refused.as_ref().filter(|_| owned.stuck.is_none()) {
-        owned.active = Finding::new(on_lock::EPOCH_ACTIVE, Truth::False, reason::TAKES_REFUSED, message);
+        owned.active =
+            ConditionDraft::new(on_lock::EPOCH_ACTIVE, Truth::False, reason::TAKES_REFUSED, message);
         // The fence names a former owner. The holder that is being refused is unknown.
         owned.status = Some(owner_status(OwnerGrant::Blocked, since(None), "", facts.refusing));
         owned.stuck = Some((reason::TAKES_REFUSED, message.clone()));
@@ -101,7 +102,7 @@ fn ownership(
     message: String,
     status: Option<OwnerStatus>,
 ) -> Ownership {
-    let active = Finding::new(on_lock::EPOCH_ACTIVE, is_active, reason, message);
+    let active = ConditionDraft::new(on_lock::EPOCH_ACTIVE, is_active, reason, message);
     Ownership { active, status, stuck: None, until: None }
 }
 
