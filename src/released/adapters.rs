@@ -11,9 +11,10 @@ use fencedlock_postgres::{Conditional, Postgres};
 use fencedlock_redis::Redis;
 use fencedlock_registry::{BuiltInBackends, BuiltInBackendsExt};
 use fencedlock_rules::{SetupFault, ledger::Counts};
+use fencedlock_store as internal;
 use fencedlock_store::{
-    self as internal, Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation,
-    Owner, Report, StoreError, Urgency, proof::Examination,
+    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner, StoreError,
+    Urgency,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio_util::sync::CancellationToken;
@@ -21,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     backend::{Backend, Backends, PermissionReader, PollCallback, Private, QueuedReport},
     error::{BackendError, ExamineError},
+    examination::{Examination, Report},
 };
 
 /// Runs the operator until `stop` is cancelled, then finishes the reconciles in progress. Serves `/livez`,
@@ -61,10 +63,10 @@ impl internal::Backend for Foreign {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> BoxFuture<'a, internal::QueuedReport<'a>> {
+    ) -> BoxFuture<'a, internal::QueuedExamination<'a>> {
         self.0
             .queue_report(request, urgency)
-            .map(|report| report.map_err(ExamineError::into_internal).boxed())
+            .map(|report| report.map_ok(Report::into_internal).map_err(ExamineError::into_internal).boxed())
             .boxed()
     }
 
@@ -252,7 +254,7 @@ macro_rules! released_backend {
                 urgency: Urgency,
             ) -> BoxFuture<'a, QueuedReport<'a>> {
                 let queued = self.internal().examine(request, urgency);
-                queued.map(|report| report.map_err(ExamineError::from_internal).boxed()).boxed()
+                queued.map(|report| report.map_ok(Report::from_internal).map_err(ExamineError::from_internal).boxed()).boxed()
             }
 
             fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, BackendError>> {

@@ -4,12 +4,14 @@ use std::{fmt, sync::Arc};
 
 use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, Problem, WriteBoundary};
 use fencedlock_store::{
-    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner, Report,
-    Urgency, proof::Examination,
+    Activation, ChangeCallback, ConnectionSource, ExamineRequest, Handover, Observation, Owner, Urgency,
 };
 use futures::future::BoxFuture;
 
-use super::error::{BackendError, ExamineError};
+use super::{
+    error::{BackendError, ExamineError},
+    examination::{Examination, Report},
+};
 
 /// An argument that other crates cannot name.
 #[derive(Debug)]

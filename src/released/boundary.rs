@@ -4,12 +4,13 @@ pub use fencedlock_core::api::kinds::is_built_in;
 pub use fencedlock_registry::{BuiltInBackends as BuiltIn, BuiltInBackends};
 pub use fencedlock_store::{
     Activation, Change, ChangeCallback, ChangeCallback as Tell, ExamineRequest as Ask, ExamineRequest, Fence,
-    Handover, MovedBy, Observation, Owner, RefusedLogins, Report, Urgency, admits, step,
+    Handover, MovedBy, Observation, Owner, RefusedLogins, Urgency, admits, step,
 };
 
 pub use super::{
     backend::{Backend, Backends, PermissionReader, PollCallback, QueuedReport},
     error::{BackendError, ExamineError},
+    examination::Report,
 };
 
 pub mod kubernetes {
@@ -41,14 +42,17 @@ pub mod postgres {
 }
 
 pub mod proof {
+    pub use fencedlock_memory::Bypass;
     pub use fencedlock_store::proof::{
-        Bypass, ClaimForm, Examination, GuardScope, GuardScope as Judges, NamedLimit, OtherGuard, Outcome,
-        Probe, ProbeFailure as Failure, ProbeFailure, ProbeRequirement, ProbeRequirement as Right,
-        ProbeResults as Answers, ProbeResults, Profile, Proven, Refusal, drill_probes,
-        drill_probes as drilled, limit_detail, micros, outcomes, requirement, requirement as right, results,
+        ClaimForm, GuardScope, GuardScope as Judges, OtherGuard, Outcome, Probe, ProbeFailure as Failure,
+        ProbeFailure, ProbeRequirement, ProbeRequirement as Right, ProbeResults as Answers, ProbeResults,
+        Profile, Proven, Refusal, limit_detail, micros, requirement, requirement as right, results,
     };
 
-    pub use crate::released::proof::conclude;
+    pub use crate::released::{
+        examination::{Examination, NamedLimit, drill_probes, drill_probes as drilled, outcomes},
+        proof::conclude,
+    };
 
     pub mod run {
         pub use fencedlock_store::proof::run::{

@@ -11,11 +11,13 @@ use fencedlock_core::{
         recorded::{Grant, RevocationStatus},
     },
 };
+use fencedlock_rules as rules;
 use fencedlock_rules::{
-    self as rules, acceptance,
+    acceptance,
     boundary::BoundaryEvaluation,
     conditions::Ownership,
-    evidence::{BACKEND_REASONS, LockState, ProofSummary, Unproven},
+    evidence::{BACKEND_REASONS, LockState, ProofSummary},
+    finding::{Finding, Findings, Obstacle, Reason},
     schema::FieldError,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
@@ -86,53 +88,60 @@ impl BoundaryFindings {
         self.refused_takes >= rules::evidence::REFUSED_TAKES_THRESHOLD
     }
 
-    pub(super) fn from_internal(findings: rules::evidence::BoundaryFindings) -> Self {
+    pub(super) fn from_internal(evidence: &rules::evidence::BoundaryEvidence) -> Self {
+        let findings = &evidence.findings;
+        let first = |reason| findings.first(reason).map(|finding| finding.message.clone());
         // This type carries a reason as the prefix of its message.
-        let with_prefix = |Unproven { reason, message, .. }: Unproven| {
-            if reason == reason::INCONCLUSIVE { message } else { format!("{reason}: {message}") }
+        let with_prefix = |(reason, message): (&str, &str)| {
+            if reason == reason::INCONCLUSIVE { message.to_owned() } else { format!("{reason}: {message}") }
         };
         Self {
-            examined: findings.examined,
-            unfinished: findings.unfinished,
-            stands: findings.stands,
-            shared: findings.shared,
-            stale_accepted: findings.stale_accepted,
-            guard_altered: findings.guard_altered,
-            writer_bypass: findings.writer_bypass,
-            owner_refused: findings.owner_refused,
-            inconclusive: findings.inconclusive.map(with_prefix),
-            proof: findings.proof,
-            not_durable: findings.not_durable,
-            bypass: findings.bypass,
-            limits: findings.limits,
-            fence: findings.fence,
-            is_unfenced: findings.is_unfenced,
-            refused_takes: findings.refused_takes,
+            examined: evidence.examined,
+            unfinished: findings.unfinished().map(|finding| finding.message.clone()),
+            stands: evidence.stands,
+            shared: first(&Reason::TargetShared),
+            stale_accepted: first(&Reason::StaleWriteAccepted),
+            guard_altered: first(&Reason::GuardAltered),
+            writer_bypass: findings.summary(&Reason::WriterBypass),
+            owner_refused: first(&Reason::OwnerRefused),
+            inconclusive: findings.unproven_cause().map(with_prefix),
+            proof: evidence.proof.clone(),
+            not_durable: first(&Reason::NotDurable),
+            bypass: findings.summary(&Reason::Bypass),
+            limits: findings.limits().map(|(name, _)| name).collect(),
+            fence: evidence.fence.clone(),
+            is_unfenced: evidence.is_unfenced,
+            refused_takes: evidence.refused_takes,
         }
     }
 
-    fn to_internal(&self) -> rules::evidence::BoundaryFindings {
+    fn to_internal(&self) -> rules::evidence::BoundaryEvidence {
         let without_prefix = |text: &str| {
             let split = |reason: &'static str| {
-                let message = text.strip_prefix(reason)?.strip_prefix(": ")?.to_owned();
-                Some(Unproven { reason, message, fault: None })
+                let message = text.strip_prefix(reason)?.strip_prefix(": ")?;
+                Some(Finding::new(Reason::Unproven(Obstacle::named(reason)), message))
             };
-            BACKEND_REASONS.into_iter().find_map(split).unwrap_or_else(|| text.to_owned().into())
+            BACKEND_REASONS.into_iter().find_map(split).unwrap_or_else(|| Finding::failed_check(text, None))
         };
-        rules::evidence::BoundaryFindings {
+        let mut findings: Findings = self.limits.iter().map(|name| Finding::limit(*name, "")).collect();
+        for (reason, message) in [
+            (Reason::TargetShared, &self.shared),
+            (Reason::StaleWriteAccepted, &self.stale_accepted),
+            (Reason::GuardAltered, &self.guard_altered),
+            (Reason::WriterBypass, &self.writer_bypass),
+            (Reason::OwnerRefused, &self.owner_refused),
+            (Reason::Bypass, &self.bypass),
+            (Reason::NotDurable, &self.not_durable),
+            (Reason::Unfinished(Obstacle::failure(None)), &self.unfinished),
+        ] {
+            findings.add(&reason, message.clone());
+        }
+        findings.extend(self.inconclusive.as_deref().map(without_prefix));
+        rules::evidence::BoundaryEvidence {
+            findings,
             examined: self.examined,
-            unfinished: self.unfinished.clone(),
             stands: self.stands,
-            shared: self.shared.clone(),
-            stale_accepted: self.stale_accepted.clone(),
-            guard_altered: self.guard_altered.clone(),
-            writer_bypass: self.writer_bypass.clone(),
-            owner_refused: self.owner_refused.clone(),
-            inconclusive: self.inconclusive.as_deref().map(without_prefix),
             proof: self.proof.clone(),
-            not_durable: self.not_durable.clone(),
-            bypass: self.bypass.clone(),
-            limits: self.limits.clone(),
             fence: self.fence.clone(),
             is_unfenced: self.is_unfenced,
             refused_takes: self.refused_takes,
@@ -142,8 +151,8 @@ impl BoundaryFindings {
 
 /// Recovers the findings from a status. Also returns whether the recorded verdict was `Proven` or `RiskAccepted`.
 pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryFindings, bool) {
-    let (findings, is_good) = rules::evidence::from_status(status);
-    (BoundaryFindings::from_internal(findings), is_good)
+    let (findings, is_good) = rules::recorded_findings::from_status(status);
+    (BoundaryFindings::from_internal(&findings), is_good)
 }
 
 /// Everything that a boundary's verdict depends on.
@@ -174,7 +183,7 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
         evidence: &evidence,
         now: facts.now,
     };
-    rules::boundary::evaluate(&facts, &[])
+    rules::boundary::evaluate(&facts)
 }
 
 /// Everything that a boundary's conditions depend on.
@@ -205,7 +214,10 @@ pub struct BoundaryFacts<'a> {
 
 /// The conditions of a boundary.
 pub fn boundary(facts: &BoundaryFacts<'_>, before: &[Condition], now: Timestamp) -> Vec<Condition> {
-    let evidence = facts.evidence.to_internal();
+    let mut evidence = facts.evidence.to_internal();
+    if let rules::evidence::Evidence::Seen(seen) = &mut evidence {
+        seen.findings.add_notes(facts.notes.iter().cloned());
+    }
     let facts = rules::conditions::BoundaryFacts {
         type_: facts.type_,
         judged: facts.judged,
@@ -213,7 +225,7 @@ pub fn boundary(facts: &BoundaryFacts<'_>, before: &[Condition], now: Timestamp)
         observes: facts.observes,
         is_conditional: facts.is_conditional,
         lock: facts.lock,
-        notes: facts.notes,
+
         accepted: facts.accepted,
         reconciled: facts.reconciled,
         generation: facts.generation,

@@ -18,6 +18,8 @@ mod drill;
 mod error;
 mod evidence;
 #[cfg(feature = "operator")]
+mod examination;
+#[cfg(feature = "operator")]
 pub(crate) mod ledger;
 mod lock_conditions;
 #[cfg(feature = "operator")]

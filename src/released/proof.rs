@@ -2,9 +2,9 @@
 
 use fencedlock_memory::canary::MemoryCanary;
 use fencedlock_store::{
-    StoreError,
+    StoreError, proof as internal,
     proof::{
-        self as internal, Examination, ProbeResults, Profile, Proven,
+        ProbeResults, Profile, Proven,
         run::{RaceResult, Write, WriteResponse},
         script::{Claim, Race},
     },
@@ -12,7 +12,7 @@ use fencedlock_store::{
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use k8s_openapi::jiff::Timestamp;
 
-use super::{error::BackendError, evidence::BoundaryFindings};
+use super::{error::BackendError, evidence::BoundaryFindings, examination::Examination};
 
 /// Derives the evidence for a verdict from an examination and the last complete proof. Also returns the proof to keep.
 pub fn conclude(
@@ -21,8 +21,8 @@ pub fn conclude(
     generation: Option<i64>,
     now: Timestamp,
 ) -> (BoundaryFindings, Option<Proven>) {
-    let (findings, proven) = internal::conclude(examination, previous, generation, now);
-    (BoundaryFindings::from_internal(findings), proven)
+    let (findings, proven) = internal::conclude(&examination.to_internal(), previous, generation, now);
+    (BoundaryFindings::from_internal(&findings), proven)
 }
 
 /// A dedicated probe target behind the same guard as the application's data. An error means that the canary

@@ -27,8 +27,7 @@ pub mod conditions {
     pub use fencedlock_rules::conditions::{
         ExternalOwnerFacts, ExternalOwnerFacts as TakenFacts, ExternalOwnership, ExternalOwnership as Taken,
         LockFacts, Ownership as Owned, Ownership, STALL_AFTER, external_ownership,
-        external_ownership as taken, holder_column as column, holder_column, keep_failure,
-        malformed_lock,
+        external_ownership as taken, holder_column as column, holder_column, keep_failure, malformed_lock,
     };
 
     pub use crate::released::lock_conditions::lock;

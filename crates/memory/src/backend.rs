@@ -11,11 +11,10 @@ use fencedlock_core::{
     api::{BoundarySpecAdditions, BoundaryType, FencedLock, WriteBoundary},
     epoch::{Epoch, Holder},
 };
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    Activation, Backend, Backends, ExamineRequest, Fence, Handover, Observation, Owner, QueuedReport,
-    StoreError, Urgency, admits,
-    proof::{Bypass, Examination, run},
-    step, unqueued,
+    Activation, Backend, Backends, Examination, ExamineRequest, Fence, Handover, Observation, Owner,
+    QueuedExamination, StoreError, Urgency, admits, proof::run, step, unqueued,
 };
 use futures::future::BoxFuture;
 use kube::ResourceExt;
@@ -40,6 +39,15 @@ pub enum Behaviour {
     Late(Duration),
     /// Reports its fence as untrusted, like a guard that the operator neither installed nor proved.
     Untrusted,
+}
+
+/// A write path that bypasses a guard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bypass {
+    /// Whether the bypass is available to a writer or a former owner.
+    pub by_writer: bool,
+    /// A description of the role or object involved, the mechanism and the remedy.
+    pub text: String,
 }
 
 #[derive(Debug, Default)]
@@ -150,7 +158,7 @@ impl Backend for Memory {
         })
     }
 
-    fn examine<'a>(&'a self, _: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedReport<'a>> {
+    fn examine<'a>(&'a self, _: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
             self.connect().await?;
             let (flaws, bypasses, server, fence) = self.locked(|state| {
@@ -161,11 +169,13 @@ impl Backend for Memory {
             let answers = run::run(&mut MemoryCanary::new(profile, flaws), &profile, "memory").await;
             Ok(Examination {
                 answers: Some(answers),
-                bypasses,
+                findings: bypasses
+                    .into_iter()
+                    .map(|bypass| Finding::bypass(bypass.by_writer, bypass.text))
+                    .collect(),
                 fence,
                 ..Examination::begun(profile, format!("memory {server}"), "memory".to_owned())
-            }
-            .into())
+            })
         })
     }
 }

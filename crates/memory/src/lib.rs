@@ -9,4 +9,4 @@ mod factory;
 #[cfg(test)]
 mod tests;
 
-pub use backend::{Behaviour, Memory, MemoryBackends};
+pub use backend::{Behaviour, Bypass, Memory, MemoryBackends};

@@ -3,13 +3,20 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::api::{Contract, LimitName, WritesPerEpoch};
-use fencedlock_rules::evidence::BoundaryFindings;
-use fencedlock_store::proof::{
-    answers::ProbeResults,
-    conclude::conclude,
-    examination::{Bypass, Examination},
-    probe::{ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement},
-    run,
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Reason},
+};
+use fencedlock_store::{
+    Examination,
+    proof::{
+        answers::ProbeResults,
+        conclude::conclude,
+        probe::{
+            ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement,
+        },
+        run,
+    },
 };
 use futures::FutureExt;
 use k8s_openapi::jiff::Timestamp;
@@ -126,13 +133,13 @@ fn correct_guard_passes_every_required_probe() {
             }
         }
         let (evidence, proven) = conclude(&examination(profile, answers), None, Some(1), now());
-        assert!(proven.is_some() && evidence.inconclusive.is_none(), "{profile:?}: {evidence:?}");
+        assert!(proven.is_some() && evidence.findings.unproven().is_none(), "{profile:?}: {evidence:?}");
         assert_eq!(proven.unwrap().probes.len(), Probe::ALL.len());
     }
 }
 
 /// Returns the probes that detect a flaw, and the resulting findings.
-fn detecting_probes(profile: Profile, flaw: Flaw) -> (BTreeSet<Probe>, BoundaryFindings) {
+fn detecting_probes(profile: Profile, flaw: Flaw) -> (BTreeSet<Probe>, BoundaryEvidence) {
     let answers = answers(profile, [flaw]);
     let failed = Probe::ALL
         .into_iter()
@@ -172,7 +179,10 @@ fn each_flaw_is_detected_by_its_probe() {
     ] {
         let (failed, evidence) = detecting_probes(profile, flaw);
         assert!(failed.contains(&probe), "{flaw:?}: {failed:?}");
-        assert!(evidence.stale_accepted.is_some(), "{flaw:?} lets a former owner write: {evidence:?}");
+        assert!(
+            evidence.findings.has(&Reason::StaleWriteAccepted),
+            "{flaw:?} lets a former owner write: {evidence:?}"
+        );
     }
     for (flaw, profile, probe) in [
         (Flaw::RefusesEverybody, MANAGED, Probe::CurrentAccepted),
@@ -182,7 +192,8 @@ fn each_flaw_is_detected_by_its_probe() {
         let (failed, evidence) = detecting_probes(profile, flaw);
         assert!(failed.contains(&probe), "{flaw:?}: {failed:?}");
         assert!(
-            evidence.owner_refused.is_some() && evidence.stale_accepted.is_none(),
+            evidence.findings.has(&Reason::OwnerRefused)
+                && evidence.findings.first(&Reason::StaleWriteAccepted).is_none(),
             "{flaw:?}: {evidence:?}"
         );
     }
@@ -221,9 +232,9 @@ fn errors_are_inconclusive_and_keep_the_last_proof() {
     let (evidence, proven) = conclude(&errors, good.as_ref(), Some(1), later);
     assert_eq!(proven, good);
     assert!(
-        evidence.inconclusive.is_some()
-            && evidence.stale_accepted.is_none()
-            && evidence.owner_refused.is_none()
+        evidence.findings.unproven().is_some()
+            && evidence.findings.first(&Reason::StaleWriteAccepted).is_none()
+            && evidence.findings.first(&Reason::OwnerRefused).is_none()
     );
     assert_eq!(evidence.proof.unwrap().at, now(), "it is not renewed");
     let (evidence, proven) = conclude(&errors, None, Some(1), later);
@@ -258,24 +269,30 @@ fn a_proof_is_bound_to_declaration_guard_and_server() {
 fn bypass_or_altered_guard_invalidates_a_proof() {
     let good = examination(MANAGED, answers(MANAGED, []));
     let (_, proven) = conclude(&good, None, Some(1), now());
-    let bypass = |by_writer| {
-        vec![Bypass { by_writer, text: "role x".into() }, Bypass { by_writer, text: "role y".into() }]
-    };
+    let bypass =
+        |by_writer| ["role x", "role y"].map(|text| Finding::bypass(by_writer, text)).into_iter().collect();
     for (bad, of_writer) in [(true, true), (false, false)] {
         let (evidence, retained) =
-            conclude(&Examination { bypasses: bypass(bad), ..good.clone() }, proven.as_ref(), Some(1), now());
+            conclude(&Examination { findings: bypass(bad), ..good.clone() }, proven.as_ref(), Some(1), now());
         assert_eq!(
-            (evidence.writer_bypass.is_some(), evidence.bypass.is_some(), retained),
+            (evidence.findings.has(&Reason::WriterBypass), evidence.findings.has(&Reason::Bypass), retained),
             (of_writer, !of_writer, None)
         );
-        let text = evidence.writer_bypass.or(evidence.bypass).unwrap();
+        let text =
+            evidence.findings.summary(if bad { &Reason::WriterBypass } else { &Reason::Bypass }).unwrap();
         assert_eq!(text, "role x; also: role y");
     }
-    let altered = Examination { guard_altered: Some("trigger gone".into()), ..good.clone() };
+    let altered = Examination {
+        findings: [Finding::new(Reason::GuardAltered, "trigger gone")].into_iter().collect(),
+        ..good.clone()
+    };
     assert_eq!(conclude(&altered, proven.as_ref(), Some(1), now()).1, None);
-    let volatile = Examination { not_durable: Some("fsync is off".into()), ..good.clone() };
+    let volatile = Examination {
+        findings: [Finding::new(Reason::NotDurable, "fsync is off")].into_iter().collect(),
+        ..good.clone()
+    };
     let (evidence, retained) = conclude(&volatile, None, Some(1), now());
-    assert!(retained.is_some() && evidence.not_durable.is_some());
+    assert!(retained.is_some() && evidence.findings.has(&Reason::NotDurable));
     let observing = Examination { answers: None, ..good };
     assert_eq!(conclude(&observing, None, Some(1), now()).1, None, "a guard in mode Observe is never proven");
 }
@@ -287,10 +304,10 @@ fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
     all.add(Probe::NobodyRefused, Outcome::Failed(ProbeFailure::Accepted, "it still writes".into()));
     let (evidence, proven) = conclude(&examination(STATEMENT, all), None, Some(1), now());
     assert_eq!(
-        evidence.limits,
+        evidence.findings.limits().map(|(name, _)| name).collect::<Vec<_>>(),
         [LimitName::EpochNotBounded, LimitName::NobodyNotRefused, LimitName::EpochNotBoundToHolder]
     );
-    assert!(proven.is_some() && evidence.stale_accepted.is_none());
+    assert!(proven.is_some() && evidence.findings.first(&Reason::StaleWriteAccepted).is_none());
     // Refusing the current owner is always a failure, never a limit.
     let mut locked_out = answers(STATEMENT, []);
     locked_out.add(
@@ -298,7 +315,7 @@ fn probe_that_a_guard_cannot_pass_by_design_becomes_a_named_limit() {
         Outcome::Failed(ProbeFailure::Refused, "the owner is locked out".into()),
     );
     let (evidence, proven) = conclude(&examination(STATEMENT, locked_out), None, Some(1), now());
-    assert!(proven.is_none() && evidence.owner_refused.is_some());
+    assert!(proven.is_none() && evidence.findings.has(&Reason::OwnerRefused));
 }
 
 #[test]
@@ -313,9 +330,12 @@ fn one_failure_of_a_probe_does_not_hide_the_other() {
             }
             conclude(&examination(profile, results), None, Some(1), now()).0
         };
-        assert!(evidence(MANAGED).stale_accepted.is_some(), "a stale write is a violation");
+        assert!(evidence(MANAGED).findings.has(&Reason::StaleWriteAccepted), "a stale write is a violation");
         let limited = evidence(STATEMENT);
-        assert!(limited.proof.is_none() && limited.owner_refused.is_some(), "no limit covers a lockout");
+        assert!(
+            limited.proof.is_none() && limited.findings.has(&Reason::OwnerRefused),
+            "no limit covers a lockout"
+        );
     }
 }
 

@@ -6,7 +6,7 @@ use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, WriteBoundary, kind
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedReport, Replication, StoreError, Urgency, access::Logins, blocked,
+    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency, access::Logins, blocked,
     limiter::ConnectionLimiter, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -227,7 +227,7 @@ impl MySql {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> QueuedReport<'a> {
+    ) -> QueuedExamination<'a> {
         let Context { server, template, .. } = &self.context;
         let (requested, tracker) = (Instant::now(), server.trackers.get(&template.id));
         let critical = async {
@@ -270,7 +270,7 @@ impl Backend for MySql {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> BoxFuture<'a, QueuedReport<'a>> {
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         self.queue_examination(request, urgency).boxed()
     }
 

@@ -3,15 +3,14 @@
 use fencedlock_core::{
     api::{GuardMode, LimitName, conditions::reason},
     util::text::examples,
-    with_fields,
 };
-use fencedlock_rules::SetupFault;
+use fencedlock_rules::{
+    SetupFault,
+    finding::{Finding, Obstacle, Reason},
+};
 use fencedlock_store::{
-    ExamineError, ExamineRequest, MovedBy, RefusedLoginsExt, Report, ReportExt, StoreError, found_bypass,
-    proof::{Examination, NamedLimit, ProbeResults},
-    side_effect::SideEffect,
-    sql_rules,
-    sql_rules::PROFILE,
+    Examination, ExamineError, ExamineRequest, MovedBy, RefusedLoginsExt, StoreError, proof::ProbeResults,
+    side_effect::SideEffect, sql_rules, sql_rules::PROFILE,
 };
 use tokio::time::Instant;
 
@@ -46,8 +45,8 @@ pub(super) async fn examine(
     has_database_epochs: Option<bool>,
     request: &ExamineRequest,
     since: Instant,
-) -> Result<Report, ExamineError> {
-    let mut report = Report::from(Examination::begun(PROFILE, String::new(), String::new()));
+) -> Result<Examination, ExamineError> {
+    let mut report = Examination::begun(PROFILE, String::new(), String::new());
     let mut has_guard = false;
     let result = async {
         let mut session = context.connect().await?;
@@ -66,15 +65,11 @@ pub(super) async fn examine(
     match Box::pin(result).await {
         Ok(()) => Ok(report),
         Err(Error::Unsupported(cause)) => {
-            report.examination.unfinished = Some(cause);
-            Ok(with_fields!(Report {
-                voids_proof: true,
-                unproven_reason: Some(reason::NOT_SUPPORTED),
-                ..report
-            }))
+            report.findings.end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+            Ok(Examination { voids_proof: true, ..report })
         }
         Err(error) => {
-            let keep = sql_rules::keep_partial(request, &report.examination, has_guard);
+            let keep = sql_rules::keep_partial(request, &report, has_guard);
             report.interrupted(error.into(), keep)
         }
     }
@@ -91,7 +86,7 @@ struct Examiner<'a> {
     session: Session,
     server: Server,
     installed: Installed,
-    report: &'a mut Report,
+    report: &'a mut Examination,
 }
 
 impl Examiner<'_> {
@@ -126,16 +121,15 @@ impl Examiner<'_> {
             let (session, server) = (&mut self.session, &self.server);
             return poll::record_examined(self.context, session, server, &self.installed, &privileges).await;
         }
-        self.report.examination.notes.extend(effects.iter().map(SideEffect::note));
+        self.report.findings.add_notes(effects.iter().map(SideEffect::note));
         if let Some(outage) = definers.outage(template, &self.installed) {
             self.report.voids_proof = true;
             if !self.request.repair {
-                self.report.examination.guard_altered =
-                    Some(format!("{outage}. The operator will repair them"));
+                let message = format!("{outage}. The operator will repair them");
+                self.report.findings.replace(Finding::new(Reason::GuardAltered, message));
             }
         }
-        let examination = &self.report.examination;
-        let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
+        let is_sound = self.report.is_sound();
         if is_sound {
             self.install_and_repair(&definers).await?;
         }
@@ -162,7 +156,7 @@ impl Examiner<'_> {
         if template.mode == GuardMode::Enforce {
             self.probe().await?;
         }
-        self.report.examination.limits.extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
+        self.report.findings.extend(template.has_keys.then(sql_rules::ticket_order_not_checked));
         Ok(())
     }
 
@@ -180,18 +174,19 @@ impl Examiner<'_> {
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
         self.report.voids_proof |=
             !altered.is_empty() || !installed.missing.is_empty() || installed.tables.iter().any(is_outdated);
-        let examination = &mut self.report.examination;
+        let examination = &mut *self.report;
         examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
-        examination.guard_altered = (!altered.is_empty() && !self.request.repair).then(|| {
+        let finding = (!altered.is_empty() && !self.request.repair).then(|| {
             format!("{}. The operator will reinstall the guard", examples(&altered, altered.len(), 240))
         });
+        examination.findings.add(&Reason::GuardAltered, finding);
         Ok(())
     }
 
     /// Returns the digest of the privileges that it has evaluated.
     async fn audit(&mut self) -> Result<(String, Definers)> {
         let Context { spec, template, .. } = self.context;
-        let (session, examination) = (&mut self.session, &mut self.report.examination);
+        let (session, examination) = (&mut self.session, &mut *self.report);
         let own = OwnGrants::read(session).await?;
         own.require_full_view()?;
         let privileges = Privileges::read(session).await?;
@@ -202,7 +197,7 @@ impl Examiner<'_> {
         };
         if let Some(Table { name, .. }) = self.installed.tables.iter().find(is_hidden) {
             // The catalogue hides the triggers, which may well be there.
-            examination.guard_altered = None;
+            examination.findings.remove(&Reason::GuardAltered);
             return Err(Error::setup(
                 SetupFault::PrivilegeMissing,
                 format!(
@@ -216,26 +211,29 @@ impl Examiner<'_> {
         let findings = audit.evaluate();
         poll::record_findings(self.context, &findings);
         let unlisted = findings.logins.problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
-        (examination.bypasses, self.report.problems) = found_bypass::split(findings.bypasses);
-        self.report.problems.extend(unlisted.filter(|_| template.mode == GuardMode::Observe));
-        examination.bypasses.extend(server_bypasses(session, &self.server, template.has_keys).await?);
+        examination.findings.extend(findings.bypasses);
+        examination.findings.advise(unlisted.filter(|_| template.mode == GuardMode::Observe));
+        examination.findings.extend(server_bypasses(session, &self.server, template.has_keys).await?);
         if audit.is_partial {
             return Err(Error::catalogue_busy());
         }
-        self.report.cannot_terminate =
+        let obstacle =
             blockers::cannot_terminate(self.context, session, &self.server, &own, &privileges).await?;
-        examination.limits.extend(findings.limit);
-        examination.notes.extend(findings.note);
+        examination.findings.add(&Reason::CannotTerminate, obstacle);
+        examination.findings.extend(findings.limit);
+        examination.findings.add_notes(findings.note);
         examination
-            .notes
-            .extend(self.server.is_aurora().then(|| sql_rules::never_pauses("Aurora Serverless")));
-        self.report.refused_logins = (template.mode == GuardMode::Observe).then_some(findings.logins);
-        examination.not_durable = self.server.not_durable();
+            .findings
+            .add_notes(self.server.is_aurora().then(|| sql_rules::never_pauses("Aurora Serverless")));
+        examination.refused_logins = (template.mode == GuardMode::Observe).then_some(findings.logins);
+        examination.findings.add(&Reason::NotDurable, self.server.not_durable());
         let failover = self.server.failover_risk();
         examination
-            .limits
-            .extend(failover.map(|detail| NamedLimit { name: LimitName::FailoverMayForget, detail }));
-        (examination.others, examination.shared) = self.installed.other_guards(session, template).await?;
+            .findings
+            .extend(failover.map(|detail| Finding::limit_with_remedy(LimitName::FailoverMayForget, detail)));
+        let (others, shared) = self.installed.other_guards(session, template).await?;
+        examination.others = others;
+        examination.findings.add(&Reason::TargetShared, shared);
         Ok((privileges.digest(&own), Definers::read(session, privileges, &own).await?))
     }
 
@@ -267,7 +265,7 @@ impl Examiner<'_> {
         if result.is_err() && plan != keeping {
             result = self.install(&keeping).await;
         }
-        self.report.examination.notes.extend(definers.note(template, &self.installed));
+        self.report.findings.add_notes(definers.note(template, &self.installed));
         result
     }
 
@@ -299,10 +297,9 @@ impl Examiner<'_> {
                 }
             }
         };
-        self.report.examination.notes.push(format!(
+        self.report.findings.add_notes([format!(
             "the guard is from an earlier release, and starts a transaction's snapshot at its first write, so the \
-             transaction can miss later commits of other writers: {remedy}"
-        ));
+             transaction can miss later commits of other writers: {remedy}")]);
         Ok(())
     }
 
@@ -338,7 +335,7 @@ impl Examiner<'_> {
 
     fn identify(&mut self) {
         let (template, row) = (&self.context.template, self.installed.row.as_ref());
-        let examination = &mut self.report.examination;
+        let examination = &mut *self.report;
         examination.fence = row.and_then(|row| row.fence(template));
         examination.guard = template.digest();
         examination.server = format!(
@@ -351,28 +348,28 @@ impl Examiner<'_> {
 
     async fn read_records(&mut self) -> Result<()> {
         let (context, session) = (self.context, &mut self.session);
-        let (template, examination) = (&context.template, &mut self.report.examination);
+        let (template, examination) = (&context.template, &mut *self.report);
         // The count comes second, because collecting adds to it. It is reported even if a log is locked.
         let collected = observed::collect(session, template, &self.installed.tables).await;
         examination.refused = observed::count(session, template).await?;
         collected?;
         let last_claim = observed::last_claim(session, template).await?;
-        self.report.last_claim_at = last_claim.as_ref().map(|last| last.at);
+        examination.last_claim_at = last_claim.as_ref().map(|last| last.at);
         if template.has_other_writers() && !observed::is_claim_seen(session, template).await? {
-            examination.limits.push(sql_rules::no_claim_seen("user", "spec.mysql.writerUsers"));
+            examination.findings.push(sql_rules::no_claim_seen("user", "spec.mysql.writerUsers"));
         }
         if template.mode == GuardMode::Observe {
             examination.last_refused = observed::last(session, template).await?;
-            self.report.observed_writers = observed::writers(session, template).await?;
+            examination.observed_writers = observed::writers(session, template).await?;
         }
         let mut cleaned = observed::prune(session, template, last_claim.as_ref()).await;
         if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
             cleaned = keys::sweep(context, session).await.and(cleaned);
-            self.report.keys = Some(keys::summary(session, template, row).await?);
+            examination.keys = Some(keys::summary(session, template, row).await?);
         }
         examination
-            .notes
-            .extend(cleaned.err().map(|error| format!("expired records were not deleted: {error}")));
+            .findings
+            .add_notes(cleaned.err().map(|error| format!("expired records were not deleted: {error}")));
         Ok(())
     }
 
@@ -383,7 +380,7 @@ impl Examiner<'_> {
             return Err(Error::refused(format!("the proof waits for {transaction}")));
         }
         activate::await_replica(session, &context.template).await?;
-        let answers = self.report.examination.answers.insert(ProbeResults::default());
+        let answers = self.report.answers.insert(ProbeResults::default());
         let probed = probes::on_tables(session, &context.template, &self.installed, answers).await;
         // A guard that was opened meanwhile has rightly admitted the probes without a claim.
         if installed::is_open(session, &context.template).await? {

@@ -48,7 +48,7 @@ impl CacheCollector {
         let stores = BoundaryType::ALL.into_iter().filter(|type_| type_.kind().is_outside_cluster);
         let mut counts: BTreeMap<_, i64> = stores.map(|type_| (type_, 0)).collect();
         for shard in self.shards.all() {
-            shard.boundaries.summaries(|boundary| {
+            shard.caches.boundaries.summaries(|boundary| {
                 if let Some(type_) = boundary.type_.filter(|_| boundary.is_unreachable) {
                     *counts.entry(type_).or_default() += 1;
                 }
@@ -94,15 +94,15 @@ impl Collector for CacheCollector {
         let mut boundaries = BTreeMap::new();
         let mut accepted = BTreeMap::new();
         for shard in self.shards.all() {
-            self.metrics.leases_expired(shard.leases.take_expiry_count(Instant::now()));
-            shard.locks.summaries(|lock| {
+            self.metrics.leases_expired(shard.caches.leases.take_expiry_count(Instant::now()));
+            shard.caches.locks.summaries(|lock| {
                 *locks.entry((lock.class, lock.verdict)).or_default() += 1;
                 *fenced.entry((lock.class, lock.fenced.unwrap_or(Fenced::No))).or_default() += 1;
                 if let Some(grant) = lock.grant {
                     *owners.entry((lock.class, grant)).or_default() += 1;
                 }
             });
-            shard.boundaries.summaries(|boundary| {
+            shard.caches.boundaries.summaries(|boundary| {
                 *boundaries.entry((boundary.type_, boundary.verdict)).or_default() += 1;
                 if let Some(expires) = boundary.accepted_until {
                     let (expiry, _) =
@@ -117,7 +117,7 @@ impl Collector for CacheCollector {
         let leader = encoder.encode_descriptor("leader", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::from(*self.is_leader.borrow())).encode(leader)?;
         let unclassified = |shard: Arc<Shard>| {
-            shard.unclassified.count(Timestamp::now(), |lease| shard.leases.is_followed(lease))
+            shard.caches.unclassified.count(Timestamp::now(), |lease| shard.caches.leases.is_followed(lease))
         };
         let unclassified: usize = self.shards.all().into_iter().map(unclassified).sum();
         let help = "Leases used as locks that have neither a FencedLock nor a suppression; node heartbeats \
@@ -125,7 +125,7 @@ impl Collector for CacheCollector {
         let leases = encoder.encode_descriptor("unclassified_leases", help, None, MetricType::Gauge)?;
         ConstGauge::new(i64::try_from(unclassified).unwrap_or(i64::MAX)).encode(leases)?;
         let mut open = BTreeMap::<&str, u64>::new();
-        for (reason, number) in self.shards.all().iter().flat_map(|shard| shard.ledgers.unreconciled()) {
+        for (reason, number) in self.shards.all().iter().flat_map(|shard| shard.jobs.ledgers.unreconciled()) {
             let sum = open.entry(reason).or_default();
             *sum = sum.saturating_add(number);
         }

@@ -29,7 +29,7 @@ impl Collector for ProblemCollector {
         let shards = self.shards.all();
         let locks_with = |problem| {
             let found = shards.iter().flat_map(|shard| {
-                shard.locks.keys(|_, lock| lock.protection.has(problem, lock.valid_until, now))
+                shard.caches.locks.keys(|_, lock| lock.protection.has(problem, lock.valid_until, now))
             });
             (problem, found.collect())
         };

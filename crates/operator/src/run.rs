@@ -192,13 +192,13 @@ async fn serve(
     // Reconciles of a kind start only after its initial list is complete.
     let lock_reconciles = async {
         let reconcile_one = async |key| reconcile::lock::reconcile(&shard, &key).await;
-        if stop.run_until_cancelled(shard.locks.wait_until_listed()).await.is_some() {
+        if stop.run_until_cancelled(shard.caches.locks.wait_until_listed()).await.is_some() {
             shard.lock_queue.run(concurrency, &stop, reconcile_one).await;
         }
     };
     let boundary_reconciles = async {
         let reconcile_one = async |key| reconcile::boundary::reconcile(&shard, &key).await;
-        if stop.run_until_cancelled(shard.boundaries.wait_until_listed()).await.is_some() {
+        if stop.run_until_cancelled(shard.caches.boundaries.wait_until_listed()).await.is_some() {
             shard.boundary_queue.run(concurrency, &stop, reconcile_one).await;
         }
     };
@@ -207,7 +207,7 @@ async fn serve(
         _ = future::join(lock_reconciles, boundary_reconciles) => None,
         ended = watches.join_next() => ended,
     };
-    shard.events.flush().await;
+    shard.writers.events.flush().await;
     match ended {
         None | Some(Ok(())) if stop.is_cancelled() => Ok(()),
         Some(Err(error)) => Err(Stopped(error.to_string())),

@@ -70,11 +70,26 @@ pub(super) struct Shard {
     pub(super) settings: Settings,
     pub(super) backends: Arc<dyn Backends>,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) events: EventPublisher,
-    pub(super) locks: Cache<FencedLock>,
-    pub(super) boundaries: Cache<WriteBoundary>,
+    pub(super) caches: ShardCaches,
+    pub(super) jobs: ShardJobs,
+    pub(super) writers: ShardWriters,
     pub(super) lock_queue: Queue,
     pub(super) boundary_queue: Queue,
+    /// Notified when a ServiceAccount boundary may have been deleted. All shards share it.
+    pub(super) deletions: Arc<Notify>,
+    /// The time of the last response to each watch.
+    pub(super) watch_health: Arc<WatchHealth>,
+    /// Whether this replica is the leader. A standby only keeps its caches warm.
+    pub(super) is_leader: watch::Receiver<bool>,
+    /// Epochs that this process minted and that are not active yet, each with the start time of the reconcile
+    /// that minted it.
+    minted: Mutex<HashMap<Key, (Epoch, Instant)>>,
+}
+
+/// What the watches and reads have shown.
+pub(super) struct ShardCaches {
+    pub(super) locks: Cache<FencedLock>,
+    pub(super) boundaries: Cache<WriteBoundary>,
     pub(super) watches: Watches,
     pub(super) boundaries_by_lock: Groups,
     pub(super) leases: Followed<LeaseView>,
@@ -83,6 +98,13 @@ pub(super) struct Shard {
     pub(super) pods: Followed<CachedPod>,
     /// Shared list requests for boundaries, by namespace.
     pub(super) boundary_lists: RecentReads<String, BoundaryList>,
+    pub(super) failovers: Failovers,
+    /// The operator's user, once a fix has needed it.
+    pub(super) own_identity: OnceCell<OperatorIdentity>,
+}
+
+/// The work that runs in the background, with its results.
+pub(super) struct ShardJobs {
     /// Activation jobs, by boundary.
     pub(super) activations: BackgroundJobs<Key, ActivationId, Activation>,
     /// Fence reads, by boundary. Each is used to mint at most one epoch.
@@ -95,23 +117,16 @@ pub(super) struct Shard {
     pub(super) ledgers: Ledgers,
     /// Tasks that receive change notifications from backends.
     pub(super) boundary_watches: BoundaryWatches,
-    pub(super) failovers: Failovers,
+    pub(super) cleanups: Arc<Cleanups>,
+}
+
+/// What writes to the API server, apart from statuses, and the record of recent writes.
+pub(super) struct ShardWriters {
+    pub(super) events: EventPublisher,
     pub(super) recent_writes: RecentWrites,
-    /// The operator's user, once a fix has needed it.
-    pub(super) own_identity: OnceCell<OperatorIdentity>,
     pub(super) reservations: Reservations,
-    /// Notified when a ServiceAccount boundary may have been deleted. All shards share it.
-    pub(super) deletions: Arc<Notify>,
     /// The record of enforcing guards. All shards share it.
     pub(super) record: Arc<GuardRecord>,
-    pub(super) cleanups: Arc<Cleanups>,
-    /// The time of the last response to each watch.
-    pub(super) watch_health: Arc<WatchHealth>,
-    /// Whether this replica is the leader. A standby only keeps its caches warm.
-    pub(super) is_leader: watch::Receiver<bool>,
-    /// Epochs that this process minted and that are not active yet, each with the start time of the reconcile
-    /// that minted it.
-    minted: Mutex<HashMap<Key, (Epoch, Instant)>>,
 }
 
 impl fmt::Debug for Shard {
@@ -138,37 +153,42 @@ pub(super) struct ShardConfig {
 impl Shard {
     pub(super) fn new(config: ShardConfig) -> Self {
         Self {
-            proofs: Arc::new(Proofs::new(Arc::clone(&config.backends))),
-            events: EventPublisher::new(config.client.clone()),
+            caches: ShardCaches {
+                locks: Cache::default(),
+                boundaries: Cache::default(),
+                watches: Watches::default(),
+                boundaries_by_lock: Groups::default(),
+                leases: Followed::default(),
+                renewals: Renewals::default(),
+                unclassified: Unclassified::default(),
+                pods: Followed::default(),
+                boundary_lists: RecentReads::serial(),
+                failovers: Failovers::default(),
+                own_identity: OnceCell::new(),
+            },
+            jobs: ShardJobs {
+                activations: BackgroundJobs::default(),
+                fence_reads: BackgroundJobs::default(),
+                proofs: Arc::new(Proofs::new(Arc::clone(&config.backends))),
+                coverage: CoverageChecks::new(config.guards),
+                ledgers: Ledgers::default(),
+                boundary_watches: BoundaryWatches::default(),
+                cleanups: config.cleanups,
+            },
+            writers: ShardWriters {
+                events: EventPublisher::new(config.client.clone()),
+                recent_writes: RecentWrites::default(),
+                reservations: Reservations::new(config.client.clone()),
+                record: config.record,
+            },
             watch_client: watch_health::instrument(config.client.clone(), Arc::clone(&config.watch_health)),
             namespace: config.namespace,
             settings: config.settings,
             backends: config.backends,
             metrics: config.metrics,
             deletions: config.deletions,
-            record: config.record,
-            cleanups: config.cleanups,
-            locks: Cache::default(),
-            boundaries: Cache::default(),
             lock_queue: Queue::default(),
             boundary_queue: Queue::default(),
-            watches: Watches::default(),
-            boundaries_by_lock: Groups::default(),
-            leases: Followed::default(),
-            renewals: Renewals::default(),
-            unclassified: Unclassified::default(),
-            pods: Followed::default(),
-            boundary_lists: RecentReads::serial(),
-            activations: BackgroundJobs::default(),
-            fence_reads: BackgroundJobs::default(),
-
-            coverage: CoverageChecks::new(config.guards),
-            ledgers: Ledgers::default(),
-            boundary_watches: BoundaryWatches::default(),
-            failovers: Failovers::default(),
-            recent_writes: RecentWrites::default(),
-            own_identity: OnceCell::new(),
-            reservations: Reservations::new(config.client.clone()),
             client: config.client,
             watch_health: config.watch_health,
             is_leader: config.is_leader,
@@ -188,8 +208,8 @@ impl Shard {
 
     /// The first cached boundary of this type that refers to the lock.
     pub(super) fn boundary_of_type(&self, lock: &Key, type_: BoundaryType) -> Option<Key> {
-        let mut members = self.boundaries_by_lock.members(lock).into_iter();
-        members.find(|key| self.boundaries.matches(key, |summary| summary.type_ == Some(type_)))
+        let mut members = self.caches.boundaries_by_lock.members(lock).into_iter();
+        members.find(|key| self.caches.boundaries.matches(key, |summary| summary.type_ == Some(type_)))
     }
 
     /// Records the lock's `status.epoch`, and returns the highest epoch that this process has seen for its
@@ -197,7 +217,7 @@ impl Shard {
     pub(super) fn track_highest_epoch(&self, lock: &FencedLock) -> Option<Epoch> {
         let uid = fingerprint(lock.uid()?);
         let now = lock.status.as_ref().and_then(|s| s.epoch);
-        let highest = self.locks.derived(&key_of(lock), |notes| {
+        let highest = self.caches.locks.derived(&key_of(lock), |notes| {
             let before =
                 notes.highest_epoch.filter(|(noted_uid, _)| *noted_uid == uid).map(|(_, epoch)| epoch);
             let highest = before.max(now);
@@ -244,44 +264,45 @@ impl Shard {
     /// Discards cached results after a leadership change, because another replica may have newer ones. Keeps
     /// the record of issued epochs.
     pub(super) fn reset_caches(&self) {
-        self.proofs.reset_caches();
-        self.coverage.forget_all();
-        self.boundary_watches.forget_all();
-        self.ledgers.forget_all();
-        self.activations.forget_all();
-        self.fence_reads.forget_all();
-        self.recent_writes.forget_all();
+        self.jobs.proofs.reset_caches();
+        self.jobs.coverage.forget_all();
+        self.jobs.boundary_watches.forget_all();
+        self.jobs.ledgers.forget_all();
+        self.jobs.activations.forget_all();
+        self.jobs.fence_reads.forget_all();
+        self.writers.recent_writes.forget_all();
     }
 
     /// Subscribes a lock to its Lease, unless the lock was deleted. Requeues the other locks on the old and
     /// the new Lease, because the oldest among them may have changed.
     pub(super) fn follow_lease(&self, lock: &Key, lease: Option<&Key>) {
-        self.lock_queue.push_all(&self.leases.follow(lock, lease.filter(|_| self.locks.contains(lock))));
+        self.lock_queue
+            .push_all(&self.caches.leases.follow(lock, lease.filter(|_| self.caches.locks.contains(lock))));
     }
 
     /// Drops all state of a deleted lock.
     pub(super) fn forget_lock(&self, key: &Key) {
-        self.locks.remove(key);
+        self.caches.locks.remove(key);
         self.follow_lease(key, None);
-        self.pods.follow(key, None);
-        self.recent_writes.forget(key);
+        self.caches.pods.follow(key, None);
+        self.writers.recent_writes.forget(key);
         self.minted.lock().remove(key);
     }
 
     /// Drops all state of a deleted boundary.
     pub(super) fn forget_boundary(&self, key: &Key) {
-        self.boundaries.remove(key);
+        self.caches.boundaries.remove(key);
         self.forget_evidence(key);
-        self.failovers.deleted(key);
-        self.coverage.forget(key);
-        self.ledgers.forget(key);
+        self.caches.failovers.deleted(key);
+        self.jobs.coverage.forget(key);
+        self.jobs.ledgers.forget(key);
     }
 
     /// Drops what this process knows about a boundary's guard, and stops polling it.
     pub(super) fn forget_evidence(&self, key: &Key) {
-        self.activations.forget(key);
-        self.fence_reads.forget(key);
-        self.proofs.forget(key);
-        self.boundary_watches.forget(key);
+        self.jobs.activations.forget(key);
+        self.jobs.fence_reads.forget(key);
+        self.jobs.proofs.forget(key);
+        self.jobs.boundary_watches.forget(key);
     }
 }

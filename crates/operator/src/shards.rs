@@ -53,9 +53,9 @@ impl Shards {
     pub(super) fn starting(&self) -> Vec<String> {
         let messages_for = |shard: Arc<Shard>| {
             let watches = [
-                ("fencedlocks", &shard.watches.locks),
-                ("writeboundaries", &shard.watches.boundaries),
-                ("leases", &shard.watches.leases),
+                ("fencedlocks", &shard.caches.watches.locks),
+                ("writeboundaries", &shard.caches.watches.boundaries),
+                ("leases", &shard.caches.watches.leases),
             ];
             let starting = watches.iter().filter(|(_, state)| *state.borrow() == WatchState::Starting);
             starting

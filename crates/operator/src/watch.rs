@@ -122,8 +122,8 @@ fn set_state(shard: &Shard, state: &Sender<WatchState>, now: WatchState) {
 
 /// Requeues every lock and boundary.
 fn requeue_all(shard: &Shard) {
-    shard.lock_queue.push_all(&shard.locks.keys(|_, _| true));
-    shard.boundary_queue.push_all(&shard.boundaries.keys(|_, _| true));
+    shard.lock_queue.push_all(&shard.caches.locks.keys(|_, _| true));
+    shard.boundary_queue.push_all(&shard.caches.boundaries.keys(|_, _| true));
 }
 
 /// Describes the missing permission or CRD if a watch was refused. Returns `None` for errors that may be
@@ -168,7 +168,7 @@ pub(super) async fn leadership(shard: Arc<Shard>) {
 pub(super) async fn lapses(shard: Arc<Shard>) {
     loop {
         tokio::time::sleep(Duration::from_secs(2)).await;
-        shard.lock_queue.push_all(&shard.leases.take_lapsed(Instant::now()));
+        shard.lock_queue.push_all(&shard.caches.leases.take_lapsed(Instant::now()));
     }
 }
 
@@ -179,25 +179,25 @@ pub(super) async fn locks(shard: Arc<Shard>) {
         Event::Apply(lock) => {
             let key = cache_lock(&shard, lock, false);
             shard.lock_queue.push(&key);
-            shard.boundary_queue.push_all(&shard.boundaries_by_lock.members(&key));
+            shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(&key));
         }
         Event::Delete(lock) => {
             deletion::lock_deleted(&shard, &key_of(lock));
             lock_deleted(&shard, &key_of(lock));
         }
-        Event::Init => shard.locks.start_relist(),
+        Event::Init => shard.caches.locks.start_relist(),
         Event::InitApply(lock) => drop(cache_lock(&shard, lock, true)),
         Event::InitDone => {
-            shard.locks.finish_relist().iter().for_each(|lock| lock_deleted(&shard, lock));
-            shard.lock_queue.push_all(&shard.locks.keys(|_, _| true));
+            shard.caches.locks.finish_relist().iter().for_each(|lock| lock_deleted(&shard, lock));
+            shard.lock_queue.push_all(&shard.caches.locks.keys(|_, _| true));
         }
     };
-    run_watch(&shard, events, &shard.watches.locks, "fencedlocks.fencedlock.dev", on_event).await;
+    run_watch(&shard, events, &shard.caches.watches.locks, "fencedlocks.fencedlock.dev", on_event).await;
 }
 
 /// Caches a lock from the watch and subscribes it to its Lease.
 fn cache_lock(shard: &Shard, lock: &Parsed<FencedLock>, from_relist: bool) -> Key {
-    let key = shard.locks.put(lock, from_relist);
+    let key = shard.caches.locks.put(lock, from_relist);
     let lease = lock
         .object
         .as_ref()
@@ -211,7 +211,7 @@ fn cache_lock(shard: &Shard, lock: &Parsed<FencedLock>, from_relist: bool) -> Ke
 
 fn lock_deleted(shard: &Shard, key: &Key) {
     shard.forget_lock(key);
-    shard.boundary_queue.push_all(&shard.boundaries_by_lock.members(key));
+    shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(key));
 }
 
 /// Watches WriteBoundaries. A change requeues the boundary and its lock. Adding, moving or deleting one also
@@ -221,9 +221,9 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
     let on_event = |event: Event<Parsed<WriteBoundary>>| match &event {
         Event::Apply(boundary) => {
             let key = key_of(boundary);
-            let is_known = boundary
-                .lock()
-                .is_some_and(|lock| shard.boundaries_by_lock.members(&key.sibling(lock)).contains(&key));
+            let is_known = boundary.lock().is_some_and(|lock| {
+                shard.caches.boundaries_by_lock.members(&key.sibling(lock)).contains(&key)
+            });
             let previous_lock = cache_boundary(&shard, boundary, false);
             shard.boundary_queue.push(&key);
             shard
@@ -241,29 +241,35 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
                 shard.deletions.notify_one();
             }
         }
-        Event::Init => shard.boundaries.start_relist(),
+        Event::Init => shard.caches.boundaries.start_relist(),
         Event::InitApply(boundary) => drop(cache_boundary(&shard, boundary, true)),
         Event::InitDone => {
-            if shard.boundaries.is_listed() {
+            if shard.caches.boundaries.is_listed() {
                 // The watch was interrupted, and may have missed a deletion.
                 shard.deletions.notify_one();
             }
-            shard.boundaries.finish_relist().iter().for_each(|boundary| boundary_deleted(&shard, boundary));
+            shard
+                .caches
+                .boundaries
+                .finish_relist()
+                .iter()
+                .for_each(|boundary| boundary_deleted(&shard, boundary));
             requeue_all(&shard);
         }
     };
-    run_watch(&shard, events, &shard.watches.boundaries, "writeboundaries.fencedlock.dev", on_event).await;
+    run_watch(&shard, events, &shard.caches.watches.boundaries, "writeboundaries.fencedlock.dev", on_event)
+        .await;
 }
 
 /// Caches a boundary from the watch. Returns its previous lock if the reference changed.
 fn cache_boundary(shard: &Shard, boundary: &Parsed<WriteBoundary>, from_relist: bool) -> Option<Key> {
-    let key = shard.boundaries.put(boundary, from_relist);
-    shard.boundaries_by_lock.put(&key, boundary.lock().map(|lock| key.sibling(lock)).as_ref())
+    let key = shard.caches.boundaries.put(boundary, from_relist);
+    shard.caches.boundaries_by_lock.put(&key, boundary.lock().map(|lock| key.sibling(lock)).as_ref())
 }
 
 fn boundary_deleted(shard: &Shard, key: &Key) {
     shard.forget_boundary(key);
-    if let Some(lock) = shard.boundaries_by_lock.put(key, None) {
+    if let Some(lock) = shard.caches.boundaries_by_lock.put(key, None) {
         shard.lock_queue.push(&lock);
     }
     requeue_locks_listing(shard, key);
@@ -273,9 +279,9 @@ fn boundary_deleted(shard: &Shard, key: &Key) {
 fn requeue_locks_listing(shard: &Shard, boundary: &Key) {
     let (namespace, name) = boundary.parts();
     let name = NameBit::new(name);
-    shard
-        .lock_queue
-        .push_all(&shard.locks.keys(|lock, summary| summary.may_list(name) && lock.namespace() == namespace));
+    shard.lock_queue.push_all(
+        &shard.caches.locks.keys(|lock, summary| summary.may_list(name) && lock.namespace() == namespace),
+    );
 }
 
 fn watch_stream<K>(shard: &Shard) -> impl Stream<Item = watcher::Result<Event<Parsed<K>>>> + use<K>
@@ -294,7 +300,7 @@ where
 /// Watches the Leases of the scope. Renewals and Leases that no lock follows cause no reconcile.
 pub(super) async fn leases(shard: Arc<Shard>) {
     // Wait for the locks, which determine the Leases to keep from the list.
-    drop(wait_until_started(&shard.watches.locks).await);
+    drop(wait_until_started(&shard.caches.watches.locks).await);
     // Exclude the kubelets' heartbeat Leases: there is one per node, and none is a lock.
     let config = if shard.namespace.is_none() {
         config(&shard).fields(&format!("metadata.namespace!={NODE_LEASES}"))
@@ -306,27 +312,30 @@ pub(super) async fn leases(shard: Arc<Shard>) {
     let on_event = |event: Event<LeaseEvent>| {
         // First, because `follow` starts the reconcile that needs the renewal.
         record_renewal(&shard, &event);
-        let key = follow(&shard, &shard.leases, &event, state);
+        let key = follow(&shard, &shard.caches.leases, &event, state);
         match (&event, key) {
             (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
-                shard.unclassified.apply_event(key, lease, Instant::now());
+                shard.caches.unclassified.apply_event(key, lease, Instant::now());
             }
-            (_, Some(key)) => shard.unclassified.remove(&key),
-            (Event::Init, None) => shard.unclassified.start_relist(),
-            (_, None) => shard.unclassified.finish_relist(),
+            (_, Some(key)) => shard.caches.unclassified.remove(&key),
+            (Event::Init, None) => shard.caches.unclassified.start_relist(),
+            (_, None) => shard.caches.unclassified.finish_relist(),
         }
     };
-    run_watch(&shard, events, &shard.watches.leases, "leases.coordination.k8s.io", on_event).await;
+    run_watch(&shard, events, &shard.caches.watches.leases, "leases.coordination.k8s.io", on_event).await;
 }
 
 fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
     match event {
         Event::Apply(lease) | Event::InitApply(lease) => {
             let key = key_of(lease);
-            shard.renewals.record(&key, lease.view.as_ref().filter(|_| shard.leases.is_followed(&key)));
+            shard
+                .caches
+                .renewals
+                .record(&key, lease.view.as_ref().filter(|_| shard.caches.leases.is_followed(&key)));
         }
-        Event::Delete(lease) => shard.renewals.record(&key_of(lease), None),
-        Event::Init => shard.renewals.forget_all(),
+        Event::Delete(lease) => shard.caches.renewals.record(&key_of(lease), None),
+        Event::Init => shard.caches.renewals.forget_all(),
         Event::InitDone => {}
     }
 }
@@ -339,8 +348,8 @@ pub(super) async fn pods(shard: Arc<Shard>) {
         let resource_version = pod.resource_version().unwrap_or_default();
         Some(CachedPod { uid, resource_version, view: None })
     };
-    let on_event = |event| drop(follow(&shard, &shard.pods, &event, state));
-    run_watch(&shard, events, &shard.watches.pods, "pods", on_event).await;
+    let on_event = |event| drop(follow(&shard, &shard.caches.pods, &event, state));
+    run_watch(&shard, events, &shard.caches.watches.pods, "pods", on_event).await;
 }
 
 /// Applies a watch event to `followed` and requeues the affected locks. An unparsable object requeues its

@@ -9,8 +9,8 @@ use fencedlock_core::{
 };
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence, Handover,
-    Observation, Owner, PollCallback, QueuedReport, Replication, ReportExt, StoreError, Urgency,
-    replication::ReplicationLog, report::KeepPartial, unqueued,
+    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
+    examination::KeepPartial, replication::ReplicationLog, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use kube::{Api, Client};
@@ -396,7 +396,11 @@ impl Backend for Redis {
         self.move_fence(owner, false).map_ok(Handover::Finished).err_into().boxed()
     }
 
-    fn examine<'a>(&'a self, request: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedReport<'a>> {
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        _: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
             match self.run_examination(request).await.map_err(RedisFailure::into_examine_error)? {
                 (report, None) => Ok(report),

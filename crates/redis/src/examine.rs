@@ -11,9 +11,10 @@ use fencedlock_core::{
     util::text::{and_more, shorten},
     with_fields,
 };
+use fencedlock_rules::finding::{Finding, Reason};
 use fencedlock_store::{
-    ExamineRequest, Fence, Owner, Report, proof,
-    proof::{ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile},
+    Examination, ExamineRequest, Fence, Owner, proof,
+    proof::{ClaimForm, GuardScope, ProbeResults, Profile},
 };
 use redis::Value;
 
@@ -54,7 +55,7 @@ impl Redis {
     pub(super) async fn run_examination(
         &self,
         request: &ExamineRequest,
-    ) -> Result<(Report, Option<RedisFailure>), RedisFailure> {
+    ) -> Result<(Examination, Option<RedisFailure>), RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         // Before and after the audit, because the server may change while it runs.
         self.compare_with_last_poll(&primary, &mut session).await;
@@ -66,22 +67,23 @@ impl Redis {
             ),
         );
         if let Some(error) = session.user_management_error().await? {
-            examination.limits.push(cannot_enforce(&error));
+            examination.findings.push(cannot_enforce(&error));
             // No grant waits for this boundary in mode Observe, so report the lock's owner as its fence.
             let owner = request.owner.as_ref().filter(|_| self.mode == GuardMode::Observe);
             examination.fence = owner.map(|owner| Fence { epoch: owner.epoch, holder: owner.holder.clone() });
-            return Ok((examination.into(), None));
+            return Ok((examination, None));
         }
-        examination.shared = match self.register(&primary, &mut session).await {
+        let shared = match self.register(&primary, &mut session).await {
             Err(error) if primary.names.in_cluster => {
-                examination.notes.push(format!(
+                examination.findings.add_notes([format!(
                     "could not check whether another write boundary of the lock guards keys of this \
                      cluster: {error}"
-                ));
+                )]);
                 None
             }
             registered => registered?,
         };
+        examination.findings.add(&Reason::TargetShared, shared);
         if self.mode == GuardMode::Enforce {
             self.examine_enforcing(&primary, &mut session, request, examination).await
         } else {
@@ -100,7 +102,7 @@ impl Redis {
         session: &mut RedisSession,
         request: &ExamineRequest,
         mut examination: Examination,
-    ) -> Result<Report, RedisFailure> {
+    ) -> Result<Examination, RedisFailure> {
         let owner = request.owner.as_ref();
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
@@ -108,20 +110,22 @@ impl Redis {
         let (mut users, replay_risk) = self.audit_node(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
         if owner.is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none()) {
-            examination.notes.push(
+            examination.findings.add_notes([
                 "the current owner has no password hash in its Lease, so mode Enforce would not admit it: \
                  start it with fencedlock run"
                     .to_owned(),
-            );
+            ]);
         }
-        examination.notes.extend(
+        examination.findings.add_notes(
             store
                 .predicted_risk()
                 .or(replay_risk)
                 .map(|risk| format!("mode Enforce would report FenceNotDurable: {risk}")),
         );
-        examination.notes.extend(bypass::default_user_limit(&users, &exempt).map(|limit| limit.detail));
-        examination.notes.extend(store.notes());
+        examination
+            .findings
+            .add_notes(bypass::default_user_limit(&users, &exempt).map(|limit| limit.message));
+        examination.findings.add_notes(store.notes());
         users.retain(|user| !user.keys.is_empty() && !exempt.contains(user.name.as_str()));
         let connections = Connections::list(session).await?;
         examination.last_refused = users.split_first().map(|(user, others)| {
@@ -134,10 +138,7 @@ impl Redis {
             )
         });
         self.with_canary_lock(primary, session).await?;
-        Ok(with_fields!(Report {
-            observed_writers: users.iter().map(observed_writer).collect(),
-            ..examination.into()
-        }))
+        Ok(Examination { observed_writers: users.iter().map(observed_writer).collect(), ..examination })
     }
 
     async fn examine_enforcing(
@@ -146,29 +147,30 @@ impl Redis {
         session: &mut RedisSession,
         request: &ExamineRequest,
         mut examination: Examination,
-    ) -> Result<(Report, Option<RedisFailure>), RedisFailure> {
+    ) -> Result<(Examination, Option<RedisFailure>), RedisFailure> {
         let guard = self.guard(primary);
         let owner = request.owner.as_ref();
         // A newly promoted server has not yet persisted the lockout.
         let is_unpersisted =
             guard.template.keeps && owner.is_some() && !read_fence(session, &guard, None).await?.is_persisted;
-        let is_due =
-            examination.shared.is_none() && (request.repair || !request.is_activated || is_unpersisted);
+        let is_due = !examination.findings.has(&Reason::TargetShared)
+            && (request.repair || !request.is_activated || is_unpersisted);
         // The audit runs even if the repair fails.
         let repaired = if is_due { self.repair(session, &guard, request).await } else { Ok(()) };
         let state = read_fence(session, &guard, owner).await?;
         examination.fence = fence(&state);
         // Until the first activation in mode Enforce, the users that mode Observe left open are no
         // alteration.
-        examination.guard_altered =
+        let altered =
             self.describe_alteration(&state, owner).filter(|_| repaired.is_ok() || request.is_activated);
+        examination.findings.add(&Reason::GuardAltered, altered);
         self.audit(primary, session, &state, owner, &mut examination).await?;
         self.compare_with_last_poll(primary, session).await;
         let proved = match repaired {
             Ok(()) => self.prove(primary, session, &state, owner, &mut examination).await,
             failed => failed,
         };
-        Ok((examination.into(), proved.err()))
+        Ok((examination, proved.err()))
     }
 
     /// Finds bypasses, limits and durability risks on every node.
@@ -186,7 +188,7 @@ impl Redis {
         } else {
             store.save(session).await?.risk()
         };
-        examination.notes.extend(store.notes());
+        examination.findings.add_notes(store.notes());
         let (mut users, replay_risk) = self.audit_node(primary, session).await?;
         // Each server has users of its own.
         let current_owner = owner.map(admitted).filter(|owner| owner.epoch == state.epoch);
@@ -194,15 +196,17 @@ impl Redis {
             .lock_out_on_other_nodes(primary, &self.guard(primary), state.epoch, current_owner.as_ref(), true)
             .await;
         self.replication.record(primary.replication(!lockouts.failed_nodes.is_empty()));
-        examination.not_durable = risk.or(replay_risk).or(lockouts.not_durable);
+        examination.findings.add(&Reason::NotDurable, risk.or(replay_risk).or(lockouts.not_durable));
         users.extend(lockouts.users);
         users.sort_by(|a, b| a.name.cmp(&b.name));
         users.dedup();
         let exempt = self.exempt_users();
         let (bypasses, shared) = bypass::findings(&users, &exempt);
-        examination.bypasses = bypasses;
-        examination.shared = examination.shared.take().or(shared);
-        examination.limits.extend(bypass::default_user_limit(&users, &exempt));
+        examination.findings.extend(bypasses);
+        if !examination.findings.has(&Reason::TargetShared) {
+            examination.findings.add(&Reason::TargetShared, shared);
+        }
+        examination.findings.extend(bypass::default_user_limit(&users, &exempt));
         if let Some((node, others)) = lockouts.failed_nodes.split_first() {
             let detail = format!(
                 "{node}{} may still admit a former owner, and could take over the keys: allow the operator \
@@ -214,7 +218,7 @@ impl Redis {
                     ""
                 }
             );
-            examination.limits.push(NamedLimit { name: LimitName::FailoverMayForget, detail });
+            examination.findings.push(Finding::limit(LimitName::FailoverMayForget, detail));
         }
         Ok(())
     }
@@ -231,7 +235,7 @@ impl Redis {
         let (refused, last) = refusals(session, &self.names).await?;
         examination.refused = Some(refused);
         examination.last_refused = last;
-        if examination.guard_altered.is_some() {
+        if examination.findings.has(&Reason::GuardAltered) {
             return Ok(());
         }
         let (expected, answers) = self.with_canary_lock(primary, session).await?;
@@ -353,14 +357,14 @@ async fn read_fence(
     Ok(state)
 }
 
-fn cannot_enforce(error: &str) -> NamedLimit {
+fn cannot_enforce(error: &str) -> Finding {
     let detail = format!(
         "the operator may not create users on this server ({}). On your own server, grant the permissions \
          from fencedlock guard print. On a managed service fencedlock cannot install its guard: set mode: \
          Observe, so that no owner waits, and accept the limit",
         shorten(error, 120)
     );
-    NamedLimit { name: LimitName::CannotEnforce, detail }
+    Finding::limit(LimitName::CannotEnforce, detail)
 }
 
 /// Redis does not count writes by user, so the entry has no count and no time.

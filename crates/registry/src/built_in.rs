@@ -152,7 +152,7 @@ mod tests {
     async fn is_proven(backend: &dyn Backend) -> bool {
         let request = ExamineRequest::default();
         let report = backend.examine(&request, Urgency::Routine).await.await.unwrap();
-        conclude(&report.examination, None, Some(1), Timestamp::UNIX_EPOCH).1.is_some()
+        conclude(&report, None, Some(1), Timestamp::UNIX_EPOCH).1.is_some()
     }
 
     #[tokio::test]

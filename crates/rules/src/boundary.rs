@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Contract, Coverage, FencedLockSpec, Limit, LimitName, LimitNameExt, ProofSchedule,
+        BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt, ProofSchedule,
         WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
         kinds::{BoundaryTypeExt, FencedLockSpecExt, Observation, WriteBoundarySpecExt},
@@ -19,12 +19,13 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::{
     acceptance::{Acceptance, acceptance},
     coverage,
+    finding::{Findings, Reason},
     schema::FieldError,
     service_account,
 };
 pub use super::{
     acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
-    evidence::{BoundaryFindings, Evidence, LockState, ProofSummary, from_status},
+    evidence::{BoundaryEvidence, Evidence, LockState, ProofSummary},
 };
 
 /// Everything that a boundary's verdict depends on.
@@ -72,9 +73,8 @@ impl BoundaryEvaluationExt for BoundaryEvaluation {
     }
 }
 
-/// Evaluates a boundary and returns the first verdict that applies. Every combination of facts has a verdict. The
-/// `details` of the limits only affect the message.
-pub fn evaluate(facts: &BoundaryVerdictInput<'_>, details: &[Limit]) -> BoundaryEvaluation {
+/// Evaluates a boundary and returns the first verdict that applies. Every combination of facts has a verdict.
+pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     if let Some(invalid) = invalid(facts) {
         return invalid;
     }
@@ -84,8 +84,8 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>, details: &[Limit]) -> Boundary
     if let Some(text) = missing_lock_message(facts).filter(|_| !matches!(facts.evidence, Evidence::Seen(_))) {
         return BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LOCK_NOT_FOUND, text);
     }
-    let findings = match facts.evidence {
-        Evidence::Seen(findings) => findings.as_ref(),
+    let seen = match facts.evidence {
+        Evidence::Seen(seen) => seen.as_ref(),
         Evidence::NotImplemented => {
             let message = format!(
                 "this version of fencedlock does not support {} boundaries, so this boundary does not \
@@ -98,15 +98,16 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>, details: &[Limit]) -> Boundary
                 message,
             );
         }
-        Evidence::Unseen => &BoundaryFindings::default(),
+        Evidence::Unseen => &BoundaryEvidence::default(),
     };
+    let findings = &seen.findings;
     let cannot =
-        || findings.limits.contains(&LimitName::CannotEnforce).then(|| cannot_enforce(facts, "this server"));
+        || findings.has_limit(LimitName::CannotEnforce).then(|| cannot_enforce(facts, "this server"));
     violated(facts.spec, findings)
         .or_else(cannot)
-        .or_else(|| unproven(facts, findings, details))
-        .or_else(|| uncovered(facts, findings, details))
-        .unwrap_or_else(|| proven(facts, findings, details))
+        .or_else(|| unproven(facts, seen))
+        .or_else(|| uncovered(facts, findings))
+        .unwrap_or_else(|| proven(facts, seen))
 }
 
 /// The expiry of the proof that the guard refuses every writer but the lock's owner, or `None` without such a
@@ -116,18 +117,17 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>, details: &[Limit]) -> Boundary
 /// forever. It also ignores `FailoverMayForget` and `RecoveryRequired`, which every boundary on the server reports
 /// itself. Any other limit counts, even if this lock accepts it.
 pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp> {
-    let Evidence::Seen(findings) = facts.evidence else { return None };
-    let mut findings = findings.clone();
-    if findings.required_recovery().is_some() {
-        findings.inconclusive = None;
-    }
-    findings
-        .limits
-        .retain(|limit| !matches!(limit, LimitName::WritesNotCovered | LimitName::FailoverMayForget));
-    if blocking_limits(&findings).next().is_some() {
+    let Evidence::Seen(seen) = facts.evidence else { return None };
+    let mut seen = seen.clone();
+    seen.findings.retain(|finding| match finding.reason {
+        Reason::Limit(limit) => !matches!(limit, LimitName::WritesNotCovered | LimitName::FailoverMayForget),
+        Reason::Unproven(obstacle) => obstacle.reason != reason::RECOVERY_REQUIRED,
+        _ => true,
+    });
+    if blocking_limits(&seen.findings).next().is_some() {
         return None;
     }
-    let evaluation = evaluate(&BoundaryVerdictInput { evidence: &Evidence::Seen(findings), ..*facts }, &[]);
+    let evaluation = evaluate(&BoundaryVerdictInput { evidence: &Evidence::Seen(seen), ..*facts });
     evaluation.until.filter(|_| evaluation.contract.is_some() && !facts.spec.is_conditional())
 }
 
@@ -184,15 +184,11 @@ pub fn with_predicted_limits(
 }
 
 /// The verdict for `WritesNotCovered`. It comes last, because a fault of the guard itself is more urgent.
-fn uncovered(
-    facts: &BoundaryVerdictInput<'_>,
-    findings: &BoundaryFindings,
-    details: &[Limit],
-) -> Option<BoundaryEvaluation> {
+fn uncovered(facts: &BoundaryVerdictInput<'_>, findings: &Findings) -> Option<BoundaryEvaluation> {
     let text = unaccepted_limits_message(
         facts,
         blocking_limits(findings).filter(|limit| *limit == LimitName::WritesNotCovered),
-        details,
+        findings,
     )?;
     Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::LIMIT_NOT_ACCEPTED, text))
 }
@@ -206,13 +202,17 @@ fn invalid(facts: &BoundaryVerdictInput<'_>) -> Option<BoundaryEvaluation> {
             format!("{error}{more}"),
         ));
     }
-    if let Evidence::Seen(findings) = facts.evidence
-        && let Some(text) = &findings.shared
+    if let Evidence::Seen(seen) = facts.evidence
+        && let Some(shared) = seen.findings.first(&Reason::TargetShared)
     {
-        return Some(BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::TARGET_SHARED, text));
+        return Some(BoundaryEvaluation::new(
+            BoundaryVerdict::Invalid,
+            reason::TARGET_SHARED,
+            &shared.message,
+        ));
     }
-    if let Evidence::Seen(findings) = facts.evidence
-        && let Some((reason::NOT_SUPPORTED, text)) = findings.unproven_cause()
+    if let Evidence::Seen(seen) = facts.evidence
+        && let Some((reason::NOT_SUPPORTED, text)) = seen.findings.unproven_cause()
     {
         return Some(BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::NOT_SUPPORTED, text));
     }
@@ -289,54 +289,54 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
 }
 
 /// The verdict for a guard that does not hold. Mode Observe promises nothing, so nothing is violated there.
-fn violated(spec: &WriteBoundarySpec, findings: &BoundaryFindings) -> Option<BoundaryEvaluation> {
+fn violated(spec: &WriteBoundarySpec, findings: &Findings) -> Option<BoundaryEvaluation> {
     let verdict = if spec.observes() { BoundaryVerdict::Unproven } else { BoundaryVerdict::Violated };
-    let with_reason = |reason, text: &String| BoundaryEvaluation::new(verdict, reason, text);
-    let stale = findings.stale_accepted.as_ref().map(|t| with_reason(reason::PROBE_FAILED, t));
-    stale
-        .or_else(|| findings.guard_altered.as_ref().map(|t| with_reason(reason::GUARD_ALTERED, t)))
-        .or_else(|| findings.writer_bypass.as_ref().map(|t| with_reason(reason::BYPASS_FOUND, t)))
+    let violations = [
+        (Reason::StaleWriteAccepted, reason::PROBE_FAILED),
+        (Reason::GuardAltered, reason::GUARD_ALTERED),
+        (Reason::WriterBypass, reason::BYPASS_FOUND),
+    ];
+    violations
+        .iter()
+        .find_map(|(found, reason)| Some(BoundaryEvaluation::new(verdict, reason, findings.summary(found)?)))
 }
 
-fn unproven(
-    facts: &BoundaryVerdictInput<'_>,
-    findings: &BoundaryFindings,
-    details: &[Limit],
-) -> Option<BoundaryEvaluation> {
+fn unproven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Option<BoundaryEvaluation> {
+    let findings = &seen.findings;
     let with_reason =
         |reason, text: String| Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason, text));
-    if let Some(text) = findings.owner_refused.as_ref().filter(|_| !facts.spec.observes()) {
-        return with_reason(reason::PROBE_FAILED, text.clone());
+    if let Some(text) = findings.summary(&Reason::OwnerRefused).filter(|_| !facts.spec.observes()) {
+        return with_reason(reason::PROBE_FAILED, text);
     }
-    if let Some(text) = &findings.bypass {
+    if let Some(text) = findings.summary(&Reason::Bypass) {
         // The bypass invalidated the proof, so report it instead of the missing proof.
-        return with_reason(reason::BYPASS_FOUND, text.clone());
+        return with_reason(reason::BYPASS_FOUND, text);
     }
     if facts.spec.observes() {
-        let (reason, text) = observing(facts, findings);
+        let (reason, text) = observing(facts, seen);
         return with_reason(reason, text);
     }
     if let Some(text) = findings.required_recovery() {
         return with_reason(reason::RECOVERY_REQUIRED, text.to_owned());
     }
-    let fresh = freshness(facts, findings);
+    let fresh = freshness(facts, seen);
     if let (Some((reason, text)), Err(_)) = (findings.unproven_cause(), &fresh) {
         return with_reason(reason, text.to_owned());
     }
     if let Err((reason, text)) = fresh {
         return with_reason(reason, text);
     }
-    if let Some(text) = &findings.not_durable {
-        return with_reason(reason::FENCE_NOT_DURABLE, text.clone());
+    if let Some(text) = findings.summary(&Reason::NotDurable) {
+        return with_reason(reason::FENCE_NOT_DURABLE, text);
     }
-    if findings.limits.contains(&LimitName::NoClaimSeen) {
-        let text = detail(details, LimitName::NoClaimSeen);
+    if findings.has_limit(LimitName::NoClaimSeen) {
+        let text = detail(findings, LimitName::NoClaimSeen);
         return with_reason(reason::NO_CLAIM_SEEN, text.to_owned());
     }
     if let Some(text) = unaccepted_limits_message(
         facts,
         blocking_limits(findings).filter(|limit| *limit != LimitName::WritesNotCovered),
-        details,
+        findings,
     ) {
         return with_reason(reason::LIMIT_NOT_ACCEPTED, text);
     }
@@ -348,13 +348,11 @@ fn unproven(
         // A conditional update needs no activation: under its contract, the new owner's first write moves a
         // row's fence.
         LockState::Found { .. } if facts.spec.is_conditional() => None,
-        side if side.is_missed_by(findings.fence.as_ref()) => {
-            with_reason(reason::NOT_ACTIVATED, fence_mismatch_message(side, findings.fence.as_ref()))
+        side if side.is_missed_by(seen.fence.as_ref()) => {
+            with_reason(reason::NOT_ACTIVATED, fence_mismatch_message(side, seen.fence.as_ref()))
         }
         // An object without a fence accepts every writer, including former owners.
-        LockState::Found { active: None, .. }
-            if facts.spec.type_.kind().may_be_new && findings.is_unfenced =>
-        {
+        LockState::Found { active: None, .. } if facts.spec.type_.kind().may_be_new && seen.is_unfenced => {
             with_reason(
                 reason::NOT_ACTIVATED,
                 "a target is missing or has no fence, and the lock has no owner. Any client may write the \
@@ -368,8 +366,9 @@ fn unproven(
 
 /// The reason and message for mode Observe. Recommends mode Enforce only once the guard is known to be
 /// installed.
-fn observing(facts: &BoundaryVerdictInput<'_>, findings: &BoundaryFindings) -> (&'static str, String) {
-    let is_ready = findings.stands && findings.inconclusive.is_none();
+fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'static str, String) {
+    let findings = &seen.findings;
+    let is_ready = seen.stands && findings.unproven().is_none();
     if facts.spec.observes_by(Observation::WarnsPods) && (is_ready || *facts.evidence == Evidence::Unseen) {
         let text = "mode Observe refuses no writes, and the API server warns each pod that mode Enforce \
                     would refuse. Restart the controller, and set spec.mode to Enforce once fencedlock \
@@ -392,7 +391,7 @@ fn observing(facts: &BoundaryVerdictInput<'_>, findings: &BoundaryFindings) -> (
     if let Some((reason, cause)) = findings.unproven_cause() {
         return (reason, cause.to_owned());
     }
-    if !findings.stands {
+    if !seen.stands {
         return (
             reason::PROOF_PENDING,
             "the operator is installing the guard; no writes are counted yet".into(),
@@ -424,7 +423,7 @@ fn observing_without_counts(spec: &WriteBoundarySpec) -> Option<(&'static str, &
 fn unaccepted_limits_message(
     facts: &BoundaryVerdictInput<'_>,
     limits: impl Iterator<Item = LimitName>,
-    details: &[Limit],
+    findings: &Findings,
 ) -> Option<String> {
     let mut never_accepted = Vec::new();
     let mut expired = Vec::new();
@@ -440,7 +439,7 @@ fn unaccepted_limits_message(
                     LimitName::WritesNotCovered | LimitName::WriterNotSeen | LimitName::UnclaimedWritesPass
                 ) || facts.spec.declares(|kind| kind.explains_limits) =>
             {
-                explained.push(format!("{limit}: {}", detail(details, limit)));
+                explained.push(format!("{limit}: {}", detail(findings, limit)));
             }
             Acceptance::None => never_accepted.push(limit),
             Acceptance::Expired(accepted) => {
@@ -452,7 +451,7 @@ fn unaccepted_limits_message(
     let never_accepted = (!never_accepted.is_empty()).then(|| {
         format!(
             "a proof cannot cover {}: remove the cause, or accept it in spec.riskAcceptance.covers",
-            with_causes(&never_accepted, details)
+            with_causes(&never_accepted, findings)
         )
     });
     let expired = by.map(|accepted| {
@@ -469,17 +468,21 @@ fn unaccepted_limits_message(
 }
 
 /// The cause of a limit at this boundary.
-pub(super) fn detail(details: &[Limit], limit: LimitName) -> &str {
-    details.iter().find(|known| known.name == limit).map_or("see status.limits", |known| &known.detail)
+pub(super) fn detail(findings: &Findings, limit: LimitName) -> &str {
+    known_cause(findings, limit).unwrap_or("see status.limits")
+}
+
+fn known_cause(findings: &Findings, limit: LimitName) -> Option<&str> {
+    Some(findings.first(&Reason::Limit(limit))?.message.as_str()).filter(|cause| !cause.is_empty())
 }
 
 /// The bytes that the causes of limits may take in one message, so that its remedy is not truncated.
 const MAX_CAUSES: usize = 280;
 
 /// Lists limits, each with its cause if that is known.
-fn with_causes(limits: &[LimitName], details: &[Limit]) -> String {
-    let describe = |limit: &LimitName| match details.iter().find(|known| known.name == *limit) {
-        Some(known) => format!("{limit} ({})", shorten(&known.detail, MAX_CAUSES / limits.len())),
+fn with_causes(limits: &[LimitName], findings: &Findings) -> String {
+    let describe = |limit: &LimitName| match known_cause(findings, *limit) {
+        Some(cause) => format!("{limit} ({})", shorten(cause, MAX_CAUSES / limits.len())),
         None => limit.to_string(),
     };
     limits.iter().map(describe).collect::<Vec<_>>().join(", ")
@@ -501,12 +504,8 @@ pub(super) fn fence_mismatch_message(lock: &LockState, fence: Option<&(Epoch, St
     }
 }
 
-fn proven(
-    facts: &BoundaryVerdictInput<'_>,
-    findings: &BoundaryFindings,
-    details: &[Limit],
-) -> BoundaryEvaluation {
-    let proof = findings.proof.as_ref();
+fn proven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> BoundaryEvaluation {
+    let (findings, proof) = (&seen.findings, seen.proof.as_ref());
     let max_age = SignedDuration::try_from(max_age(facts.spec)).unwrap_or(SignedDuration::MAX);
     let proof_expires = proof.and_then(|p| p.at.checked_add(max_age).ok());
     let accepted = blocking_limits(findings).next().is_some();
@@ -516,7 +515,7 @@ fn proven(
         let message = format!(
             "every probe passed, with limits that are accepted until {}: {}",
             acceptance_expires.unwrap_or(facts.now),
-            with_causes(&limits, details)
+            with_causes(&limits, findings)
         );
         (BoundaryVerdict::RiskAccepted, reason::RISK_ACCEPTED, message)
     } else if let Some(pattern) = coverage::catch_all(facts.spec) {
@@ -548,9 +547,9 @@ fn max_age(spec: &WriteBoundarySpec) -> Duration {
 
 fn freshness(
     facts: &BoundaryVerdictInput<'_>,
-    findings: &BoundaryFindings,
+    seen: &BoundaryEvidence,
 ) -> Result<(), (&'static str, String)> {
-    let Some(proof) = &findings.proof else {
+    let Some(proof) = &seen.proof else {
         return Err((
             reason::PROOF_PENDING,
             "not proven yet: the operator has not seen it refuse a former owner".into(),
@@ -583,8 +582,8 @@ fn freshness(
 pub const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The limits that need a risk acceptance: all except the informational ones.
-fn blocking_limits(findings: &BoundaryFindings) -> impl Iterator<Item = LimitName> + '_ {
-    findings.limits.iter().copied().filter(|limit| limit.blocks())
+fn blocking_limits(findings: &Findings) -> impl Iterator<Item = LimitName> + '_ {
+    findings.limits().map(|(name, _)| name).filter(|limit| limit.blocks())
 }
 
 #[cfg(test)]

@@ -1,16 +1,12 @@
 //! Inputs for a write boundary's verdict: its observed behaviour and the state of its lock.
 
 use fencedlock_core::{
-    api::{
-        BoundaryVerdict, Contract, FencedLockSpec, FencedLockStatus, LimitName, Proof, WriteBoundarySpec,
-        WriteBoundaryStatus,
-        conditions::{boundary as on_boundary, find, reason},
-    },
+    api::{Contract, FencedLockSpec, FencedLockStatus, WriteBoundarySpec, conditions::reason},
     epoch::{Epoch, recorded::OwnerRecord},
 };
 use k8s_openapi::jiff::Timestamp;
 
-use crate::SetupFault;
+use crate::finding::Findings;
 
 /// The observed behaviour of a boundary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,40 +16,29 @@ pub enum Evidence {
     Unseen,
     /// This version has no backend for the boundary's type.
     NotImplemented,
-    /// The backend's findings.
-    Seen(Box<BoundaryFindings>),
+    /// The results of the checks so far.
+    Seen(Box<BoundaryEvidence>),
 }
 
-/// A backend's findings about a boundary. Each message gives the problem, its location and the remedy.
+impl Evidence {
+    pub fn seen(&self) -> Option<&BoundaryEvidence> {
+        match self {
+            Self::Seen(seen) => Some(seen),
+            Self::Unseen | Self::NotImplemented => None,
+        }
+    }
+}
+
+/// The findings about a boundary, with the state of its guard and its proof.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BoundaryFindings {
-    /// Whether the findings come from an examination rather than only from a recorded status.
+pub struct BoundaryEvidence {
+    pub findings: Findings,
+    /// Whether the evidence comes from an examination rather than only from a recorded status.
     pub examined: bool,
-    /// The cause, if the examination ended early.
-    pub unfinished: Option<String>,
     /// Whether the guard is installed: a complete examination found it unaltered, or the status says so.
     pub stands: bool,
-    /// The message, if another lock's guard is installed on the same target.
-    pub shared: Option<String>,
-    /// The message, if a probe's write was accepted although it must be refused.
-    pub stale_accepted: Option<String>,
-    /// The message, if a guard that was installed is now missing, disabled or altered.
-    pub guard_altered: Option<String>,
-    /// A bypass of the guard that is available to a writer or a former owner.
-    pub writer_bypass: Option<String>,
-    /// The message, if a probe's write was refused although it must be accepted.
-    pub owner_refused: Option<String>,
-    /// The examination or an applicable probe was inconclusive. In mode Enforce, this affects the verdict
-    /// only without a fresh complete proof.
-    pub inconclusive: Option<Unproven>,
     /// The last complete proof.
     pub proof: Option<ProofSummary>,
-    /// The message, if a crash or restart of the store may lose the fence.
-    pub not_durable: Option<String>,
-    /// A bypass of the guard that is not available to writers or former owners.
-    pub bypass: Option<String>,
-    /// The risks that a proof cannot cover. Most prevent a good verdict until `spec.riskAcceptance` lists them.
-    pub limits: Vec<LimitName>,
     /// The fence's epoch and holder. An empty holder admits no writer.
     pub fence: Option<(Epoch, String)>,
     /// Whether a target was found without a fence.
@@ -66,7 +51,7 @@ pub struct BoundaryFindings {
 /// owner that resumes late is refused once and releases the lock.
 pub const REFUSED_TAKES_THRESHOLD: u64 = 3;
 
-impl BoundaryFindings {
+impl BoundaryEvidence {
     /// Whether the boundary keeps refusing owners that try to take its fence.
     pub const fn refuses_takes(&self) -> bool {
         self.refused_takes >= REFUSED_TAKES_THRESHOLD
@@ -87,46 +72,6 @@ pub const BACKEND_REASONS: [&str; 11] = [
     reason::GUARD_NOT_IN_FORCE,
     reason::OPERATOR_UNINSTALLED,
 ];
-
-impl BoundaryFindings {
-    /// Sets `inconclusive` with one of [`BACKEND_REASONS`].
-    pub fn set_unproven(&mut self, reason: &'static str, message: &str) {
-        self.inconclusive = Some(Unproven { reason, message: message.to_owned(), fault: None });
-    }
-
-    /// The message, if the store may have lost commits. Unlike the other causes, it holds despite a fresh proof.
-    pub fn required_recovery(&self) -> Option<&str> {
-        self.unproven_cause().filter(|(cause, _)| *cause == reason::RECOVERY_REQUIRED).map(|(_, text)| text)
-    }
-
-    /// The reason and message of `inconclusive`.
-    pub fn unproven_cause(&self) -> Option<(&'static str, &str)> {
-        self.inconclusive.as_ref().map(|unproven| (unproven.reason, unproven.message.as_str()))
-    }
-}
-
-/// Why a check gave no proof.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unproven {
-    /// `Inconclusive`, or one of [`BACKEND_REASONS`].
-    pub reason: &'static str,
-    pub message: String,
-    /// The mistake in the store's set-up that stopped the check, if there is one.
-    pub fault: Option<SetupFault>,
-}
-
-impl Unproven {
-    /// A check that could not run.
-    pub const fn failed(message: String, fault: Option<SetupFault>) -> Self {
-        Self { reason: reason::INCONCLUSIVE, message, fault }
-    }
-}
-
-impl From<String> for Unproven {
-    fn from(message: String) -> Self {
-        Self::failed(message, None)
-    }
-}
 
 /// The parts of a complete proof that the verdict needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,63 +138,4 @@ impl LockState {
                 .is_some_and(|((fence, holder), issued)| *fence < issued && !holder.is_empty()),
         }
     }
-}
-
-/// Recovers the findings from a status, for a process that has not examined the boundary yet. Also returns
-/// whether the recorded verdict was `Proven` or `RiskAccepted`. Findings stay valid until the next
-/// examination, as does a proof unless it expires first.
-pub fn from_status(status: &WriteBoundaryStatus) -> (BoundaryFindings, bool) {
-    let proven = find(&status.conditions, on_boundary::PROVEN);
-    let text = proven.map(|condition| condition.message.clone());
-    let mut findings = BoundaryFindings {
-        limits: status.limits.iter().map(|limit| limit.name).collect(),
-        fence: status.fence.as_ref().map(|fence| (fence.epoch, fence.holder.clone())),
-        proof: status.proof.as_ref().map(|proof| ProofSummary {
-            at: proof.proven_at.0,
-            contract: proof.contract.unwrap_or(Contract::AfterAcceptance),
-            void: None,
-        }),
-        stands: find(&status.conditions, on_boundary::GUARD_INSTALLED)
-            .is_some_and(|condition| condition.status == "True"),
-        ..BoundaryFindings::default()
-    };
-    let verdict = status.verdict;
-    let reason = status.reason.as_deref().unwrap_or_default();
-    findings.is_unfenced = reason == reason::NOT_ACTIVATED && findings.fence.is_none();
-    if find(&status.conditions, on_boundary::ACTIVATED)
-        .is_some_and(|condition| condition.reason == reason::TAKES_REFUSED)
-    {
-        findings.refused_takes = REFUSED_TAKES_THRESHOLD;
-    }
-    let is_other_generation =
-        |proof: &Proof| proof.generation.is_some() && proof.generation != status.observed_generation;
-    if reason == reason::PROOF_PENDING || status.proof.as_ref().is_some_and(is_other_generation) {
-        findings.proof = None;
-    }
-    // These reasons imply that the recorded proof was no longer valid.
-    if let Some(proof) =
-        findings.proof.as_mut().filter(|_| matches!(reason, reason::PROOF_VOID | reason::INCONCLUSIVE))
-    {
-        proof.void = text.clone().or_else(|| Some(reason.to_owned()));
-    }
-    match (verdict, reason) {
-        (Some(BoundaryVerdict::Proven | BoundaryVerdict::RiskAccepted), _) => return (findings, true),
-        (Some(BoundaryVerdict::Violated), reason::PROBE_FAILED) => findings.stale_accepted = text,
-        (Some(BoundaryVerdict::Violated), reason::BYPASS_FOUND) => findings.writer_bypass = text,
-        (_, reason::GUARD_ALTERED) => findings.guard_altered = text,
-        (_, reason::PROBE_FAILED) => findings.owner_refused = text,
-        (_, reason::BYPASS_FOUND) => findings.bypass = text,
-        (_, reason::FENCE_NOT_DURABLE) => findings.not_durable = text,
-        (_, reason::TARGET_SHARED) => findings.shared = text,
-        (_, reason::INCONCLUSIVE) => findings.inconclusive = text.map(Unproven::from),
-        // `NotActivated` is derived from the fence again.
-        _ if let Some(reason) = BACKEND_REASONS.into_iter().find(|known| *known == reason)
-            && reason != reason::NOT_ACTIVATED =>
-        {
-            findings.proof = None;
-            findings.set_unproven(reason, &text.unwrap_or_default());
-        }
-        _ => {}
-    }
-    (findings, false)
 }

@@ -7,7 +7,7 @@
 
 use fencedlock_core::{
     api::{
-        BoundaryVerdict, Fenced, FencedLockSpec, Limit, LimitName, LockClass, Verdict, WriteBoundaryStatus,
+        BoundaryVerdict, Fenced, FencedLockSpec, LimitName, LockClass, Verdict, WriteBoundaryStatus,
         conditions::{ConditionDraft, Truth, lock as on_lock, reason},
     },
     util::text::{and_more, shorten},
@@ -91,19 +91,21 @@ pub fn boundary(
     lock: &FencedLockSpec,
     status: Option<&WriteBoundaryStatus>,
 ) -> BoundaryFencing {
-    let details: &[Limit] = status.map_or(&[], |status| &status.limits);
     let mut evidence = facts.evidence.clone();
     let mut gaps = Vec::new();
-    if let Evidence::Seen(findings) = &mut evidence {
-        let open = findings.limits.iter().filter(|limit| admits_stale_writes(**limit));
-        gaps.extend(open.map(|limit| format!("{limit}: {}", boundary::detail(details, *limit))));
+    if let Evidence::Seen(seen) = &mut evidence {
+        let findings = &mut seen.findings;
+        let open = findings.limits().map(|(limit, _)| limit).filter(|limit| admits_stale_writes(*limit));
+        gaps.extend(open.map(|limit| format!("{limit}: {}", boundary::detail(findings, limit))));
         // With these limits, there is no guard, or no sign that any worker uses it.
-        findings.limits.retain(|limit| matches!(limit, LimitName::CannotEnforce | LimitName::NoClaimSeen));
+        findings.retain(|finding| {
+            matches!(finding.limit_name(), None | Some(LimitName::CannotEnforce | LimitName::NoClaimSeen))
+        });
     }
     gaps.extend(coverage::catch_all(facts.spec).map(|pattern| {
         format!("the pattern {:?} in spec.harmlessWrites matches everything", shorten(pattern, 80))
     }));
-    let guard = boundary::evaluate(&BoundaryVerdictInput { evidence: &evidence, ..*facts }, details);
+    let guard = boundary::evaluate(&BoundaryVerdictInput { evidence: &evidence, ..*facts });
     let guard = boundary::for_epoch_source(guard, lock, facts.spec, status);
     let lacks_proof = matches!(
         guard.reason,

@@ -1,7 +1,8 @@
 //! Verdicts of locks and write boundaries. The functions are pure: they use no client and take `now` as an
 //! argument. The operator, `fencedlock audit` and the tests share them, so their verdicts agree.
 //!
-//! Start with [`lock::evaluate`] and [`boundary::evaluate`]; [`conditions`] converts their results into
+//! Start with [`lock::evaluate`], and [`boundary::evaluate`] with its [`finding::Findings`];
+//! [`conditions`] converts their results into
 //! status conditions.
 //!
 //! No client, clock, file or store may come in.
@@ -14,6 +15,7 @@ pub mod coverage;
 pub mod drill;
 pub mod evidence;
 pub mod fenced;
+pub mod finding;
 pub mod installation;
 pub mod ledger;
 pub mod lock;
@@ -24,6 +26,7 @@ pub mod rbac;
 pub mod readiness;
 mod readiness_outcome;
 pub mod recorded;
+pub mod recorded_findings;
 pub mod schema;
 pub mod service_account;
 mod setup_fault;

@@ -1,7 +1,8 @@
 //! Re-evaluates a recorded status at a later time. While the operator is down, a status keeps a verdict whose
 //! proof has expired, or whose guard is gone.
 //!
-//! Some facts are stored only in the message of a condition or an Event. No other module may inspect those messages.
+//! Some facts are stored only in the message of a condition or an Event. Only this module and
+//! [`recorded_findings`](crate::recorded_findings) may inspect those messages.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +19,10 @@ use kube::ResourceExt;
 
 use super::{
     boundary,
-    evidence::{Evidence, LockState, from_status},
+    evidence::{Evidence, LockState},
     fenced::MAY_STILL_REFUSE,
 };
+use crate::recorded_findings::from_status;
 
 /// The boundaries whose recorded verdict has expired, each with the reason that applies now.
 pub type Expired = BTreeMap<String, &'static str>;
@@ -212,7 +214,7 @@ fn expiry(boundary: &WriteBoundary, now: Timestamp) -> Option<Expiry> {
         evidence,
         now,
     };
-    let evaluation = boundary::evaluate(&facts, &status.limits);
+    let evaluation = boundary::evaluate(&facts);
     let has_expired = matches!(
         evaluation.reason,
         reason::PROOF_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRED | reason::LIMIT_NOT_ACCEPTED

@@ -11,10 +11,10 @@ use futures::future::BoxFuture;
 
 use super::{
     error::StoreError,
+    examination::{Examination, ExamineError},
     fence::{Fence, Owner},
     permissions::PermissionReader,
     replication::Replication,
-    report::{ExamineError, Report},
 };
 use crate::fence::Activation;
 
@@ -123,13 +123,13 @@ pub enum Urgency {
 }
 
 /// An examination that has had its turn in a queue, and has not started yet.
-pub type QueuedReport<'a> = BoxFuture<'a, Result<Report, ExamineError>>;
+pub type QueuedExamination<'a> = BoxFuture<'a, Result<Examination, ExamineError>>;
 
 /// For a store whose examinations wait in no queue.
 pub fn unqueued<'a>(
-    examination: impl Future<Output = Result<Report, ExamineError>> + Send + 'a,
-) -> BoxFuture<'a, QueuedReport<'a>> {
-    let examination: QueuedReport<'a> = Box::pin(examination);
+    examination: impl Future<Output = Result<Examination, ExamineError>> + Send + 'a,
+) -> BoxFuture<'a, QueuedExamination<'a>> {
+    let examination: QueuedExamination<'a> = Box::pin(examination);
     Box::pin(std::future::ready(examination))
 }
 
@@ -153,7 +153,7 @@ pub trait Backend: Send + Sync + fmt::Debug {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> BoxFuture<'a, QueuedReport<'a>>;
+    ) -> BoxFuture<'a, QueuedExamination<'a>>;
 
     /// Whether [`Backend::diagnose`] can show more than an examination that ended early with this fault.
     fn can_diagnose(&self, fault: Option<SetupFault>) -> bool {

@@ -9,8 +9,9 @@ pub mod blocked;
 pub mod catalogue;
 pub mod change_detector;
 pub mod error;
+pub mod examination;
 pub mod fence;
-pub mod found_bypass;
+
 mod identity;
 pub mod limiter;
 pub mod logins;
@@ -20,7 +21,7 @@ pub mod proof;
 mod public_roots;
 pub mod recent;
 pub mod replication;
-pub mod report;
+
 pub mod resolve;
 pub mod side_effect;
 pub mod sql_rules;
@@ -32,13 +33,13 @@ pub mod write_access;
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, PollCallback,
-    QueuedReport, Urgency, unqueued,
+    QueuedExamination, Urgency, unqueued,
 };
 pub use error::StoreError;
+pub use examination::{Examination, ExamineError};
 pub use fence::{Activation, Fence, Owner, admits, step};
 pub use identity::OperatorIdentity;
 pub use logins::{RefusedLogins, RefusedLoginsExt};
 pub use permissions::PermissionReader;
 pub use replication::Replication;
-pub use report::{ExamineError, Report, ReportExt};
 pub use store::{Store, StoreContext};

@@ -4,10 +4,11 @@ use fencedlock_core::{
     api::{Fix, FixExt, Problem, ProblemExt, conditions::reason},
     util::text::{and_more, examples},
 };
-use fencedlock_rules::conditions::observing::LIST_OR_REVOKE;
+use fencedlock_rules::{
+    conditions::observing::LIST_OR_REVOKE,
+    finding::{Finding, Subject},
+};
 use serde_json::json;
-
-use super::found_bypass::FoundBypass;
 
 /// The number of logins that one fix adds to `sharedWith`, which has room for twice as many.
 const MAX_SUGGESTED: usize = 16;
@@ -28,19 +29,21 @@ pub struct RefusedLogins {
 pub trait RefusedLoginsExt {
     /// The problem of a boundary in mode Observe. `store` is the field of its type, such as `postgres`. The fix
     /// leaves out the logins that can bypass the guard, which are rarely applications.
-    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[FoundBypass]) -> Option<Problem>;
+    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[Finding]) -> Option<Problem>;
 
     /// The note of a boundary that enforces on shared tables. `field` is the path of `sharedWith`.
     fn note(&self, field: &str) -> Option<String>;
 }
 
 impl RefusedLoginsExt for RefusedLogins {
-    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[FoundBypass]) -> Option<Problem> {
+    fn problem(&self, store: &str, has_shared_tables: bool, bypasses: &[Finding]) -> Option<Problem> {
         self.unlisted.first()?;
         let quoted: Vec<_> = self.unlisted.iter().map(|name| format!("{name:?}")).collect();
         let names = examples(&quoted, quoted.len(), 700);
         let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
-        let can_bypass = |name: &&String| bypasses.iter().any(|found| found.role.as_ref() == Some(*name));
+        let can_bypass = |name: &&String| {
+            bypasses.iter().any(|found| matches!(&found.subject, Subject::Account(role) if role == *name))
+        };
         let sharing: Vec<_> =
             self.unlisted.iter().filter(|name| !can_bypass(name)).take(MAX_SUGGESTED).collect();
         let fix = Fix::spec(&json!({store: {"sharedWith": sharing}}))

@@ -3,7 +3,8 @@
 //! A backend does not install a guard with a [`SideEffect`] that is not accepted. If the guard is installed already,
 //! the backend only reports the effect.
 
-use fencedlock_core::api::{BoundarySpecAdditions, Fix, FixExt, Problem, ProblemExt, conditions::reason};
+use fencedlock_core::api::{BoundarySpecAdditions, Fix, FixExt, conditions::reason};
+use fencedlock_rules::finding::{Finding, Obstacle, Reason};
 use serde_json::json;
 
 /// An effect of a guard beyond counting or refusing writes.
@@ -28,9 +29,11 @@ impl SideEffect {
         )
     }
 
-    pub fn problem(&self) -> Problem {
+    /// The finding that ends an examination.
+    pub fn finding(&self) -> Finding {
         let fix = Fix::spec(&json!({"acceptSideEffects": [self.name]})).map(Fix::accepting_risk);
-        Problem::new(reason::SIDE_EFFECT_NOT_ACCEPTED, self.refusal()).with_fix(fix)
+        Finding::new(Reason::Unfinished(Obstacle::named(reason::SIDE_EFFECT_NOT_ACCEPTED)), self.refusal())
+            .with_fix(fix)
     }
 
     /// Describes the effect of a guard that is installed already.

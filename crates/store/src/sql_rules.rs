@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use fencedlock_core::api::{Contract, LimitName, ShortDuration, WritesPerEpoch};
+use fencedlock_rules::finding::Finding;
 
 use super::{
     backend::ExamineRequest,
     blocked::DEFAULT_PATIENCE,
-    proof::{ClaimForm, Examination, GuardScope, NamedLimit, Profile, limit_detail},
-    report::KeepPartial,
+    examination::KeepPartial,
+    proof::{ClaimForm, GuardScope, Profile, default_limit},
 };
+use crate::Examination;
 
 /// The properties that the proof of a managed guard tests.
 pub const PROFILE: Profile = Profile {
@@ -62,17 +64,16 @@ pub fn missing_guard(request: &ExamineRequest, exists: bool, boundary: &str, sto
 
 /// The limit of a shared table that no writer has written with a claim. `account` is the store's word for a login,
 /// and `field` lists the writers.
-pub fn no_claim_seen(account: &str, field: &str) -> NamedLimit {
+pub fn no_claim_seen(account: &str, field: &str) -> Finding {
     let detail = format!(
         "no {account} in {field} has written with a valid claim yet, so the workers may be writing without one as a \
          {account} in sharedWith: run a worker once"
     );
-    NamedLimit { name: LimitName::NoClaimSeen, detail }
+    Finding::limit(LimitName::NoClaimSeen, detail)
 }
 
 /// The limit of a guard with a fence per key. Add it last: an interrupted examination that would drop a limit
 /// voids the proof.
-pub fn ticket_order_not_checked() -> NamedLimit {
-    let name = LimitName::TicketOrderNotChecked;
-    NamedLimit { name, detail: limit_detail(name).to_owned() }
+pub fn ticket_order_not_checked() -> Finding {
+    default_limit(LimitName::TicketOrderNotChecked)
 }

@@ -7,8 +7,7 @@ use fencedlock_core::{
     api::{Fix, FixExt},
     util::text::examples,
 };
-
-use super::found_bypass::FoundBypass;
+use fencedlock_rules::finding::{Finding, Subject};
 
 /// A privilege that a role holds directly or through membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +65,7 @@ pub fn bypasses(
     exempt: &BTreeSet<&str>,
     revoke: impl Fn(&RolePrivilege) -> Option<String>,
     exempt_role: impl Fn(&str) -> (String, Option<Fix>),
-) -> Vec<FoundBypass> {
+) -> Vec<Finding> {
     let mut by_actor: BTreeMap<(&str, bool), Vec<&RolePrivilege>> = BTreeMap::new();
     for privilege in &access.privileges {
         let actor = privilege.actor.as_str();
@@ -84,7 +83,8 @@ pub fn bypasses(
             Some(statement) => format!("revoke this access ({statement})"),
             None => "revoke this access".to_owned(),
         };
-        let role = (!by_writer).then(|| actor.to_owned());
+        let bypass =
+            |text: String| Finding::bypass(by_writer, text).about(Subject::Account(actor.to_owned()));
         let (subject, remedy, fix) = if by_writer {
             ("writer role", format!("{revoke}, or let the application write as another role"), revocation)
         } else {
@@ -93,7 +93,7 @@ pub fn bypasses(
                 let text = format!(
                     "role {actor:?} is an administrator ({power}), and can remove the guard: {instructions}"
                 );
-                return FoundBypass { by_writer, role, text, fix: exemption };
+                return bypass(text).with_fix(exemption);
             }
             (
                 "role",
@@ -101,12 +101,7 @@ pub fn bypasses(
                 if is_revocable { revocation } else { exemption },
             )
         };
-        FoundBypass {
-            by_writer,
-            role,
-            text: format!("{subject} {actor:?} {}: {remedy}", list(&privileges)),
-            fix,
-        }
+        bypass(format!("{subject} {actor:?} {}: {remedy}", list(&privileges))).with_fix(fix)
     };
     let mut all: Vec<_> = by_actor.into_iter().map(describe).collect();
     all.extend(
@@ -114,12 +109,7 @@ pub fn bypasses(
             .indirect_writes
             .iter()
             .filter(|write| write.runs_as.as_deref().is_none_or(|role| !exempt.contains(role)))
-            .map(|write| FoundBypass {
-                by_writer: write.by_writer,
-                role: None,
-                text: write.text.clone(),
-                fix: None,
-            }),
+            .map(|write| Finding::bypass(write.by_writer, &write.text)),
     );
     all
 }
@@ -186,7 +176,7 @@ mod tests {
             let exempt = exempt.iter().copied().collect();
             bypasses(&access, &exempt, |_| None, |role| (role.to_owned(), None))
                 .into_iter()
-                .map(|b| (b.by_writer, b.text.split(':').next().unwrap().to_owned()))
+                .map(|b| (b.is_writer_bypass(), b.message.split(':').next().unwrap().to_owned()))
                 .collect::<Vec<_>>()
         };
         let app = (true, "writer role \"app\" owns table t, through role \"owner\"".to_owned());

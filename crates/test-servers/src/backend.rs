@@ -3,24 +3,24 @@
 use std::sync::Arc;
 
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Owner, Report, StoreError,
-    Urgency, proof::Examination,
+    Activation, Backend, ChangeCallback, Examination, ExamineError, ExamineRequest, Handover, Owner,
+    StoreError, Urgency,
 };
 use futures::future::BoxFuture;
 
 /// Short forms of the calls that the operator makes on a [`Backend`].
 pub trait BackendExt: Backend {
     /// Waits for the turn of a routine examination, and runs it.
-    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Report, ExamineError>> {
+    fn report<'a>(&'a self, request: &'a ExamineRequest) -> BoxFuture<'a, Result<Examination, ExamineError>> {
         Box::pin(async move { self.examine(request, Urgency::Routine).await.await })
     }
 
-    /// Like [`BackendExt::report`], but returns only the examination, or the store's error.
+    /// Like [`BackendExt::report`], but fails with the store's own error.
     fn examine_now<'a>(
         &'a self,
         request: &'a ExamineRequest,
     ) -> BoxFuture<'a, Result<Examination, StoreError>> {
-        Box::pin(async move { Ok(self.report(request).await.map_err(ExamineError::into_inner)?.examination) })
+        Box::pin(async move { self.report(request).await.map_err(ExamineError::into_inner) })
     }
 
     /// Activates an owner while no status shows a contract. Panics if the store needs a further call, which no

@@ -9,6 +9,7 @@
 #![allow(clippy::new_without_default, reason = "`new` starts a server")]
 
 mod backend;
+mod findings;
 pub mod follower;
 #[cfg(feature = "mysql")]
 pub mod mysql;
@@ -20,3 +21,4 @@ pub mod redis;
 pub mod stored_database;
 
 pub use backend::BackendExt;
+pub use findings::FindingsExt;

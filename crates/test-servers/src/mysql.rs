@@ -13,14 +13,14 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, ConnectionSource, ExamineRequest, Owner, Report, proof::conclude};
+use fencedlock_store::{Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude};
 use fencedlock_testkit::{eventually, eventually_blocking, program, repository, reserve_port};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection, Executor, MySqlConnection, Row, mysql::MySqlDatabaseError};
 use tempfile::TempDir;
 
-use crate::backend::BackendExt;
+use crate::{FindingsExt, backend::BackendExt};
 
 pub const OK: u16 = 0;
 pub const NO_CLAIM: u16 = 30001;
@@ -217,9 +217,12 @@ impl Server {
             [OK, refusal]
         );
         let report = backend.report(&known()).await.unwrap();
-        let examination = &report.examination;
-        assert!(examination.guard_altered.is_none() && examination.unfinished.is_none(), "{report:#?}");
-        assert!(examination.bypasses.is_empty() && is_proven(&report) == (mode == "Enforce"), "{report:#?}");
+        let examination = &report;
+        assert!(examination.guard_altered().is_none() && examination.unfinished().is_none(), "{report:#?}");
+        assert!(
+            examination.bypasses().is_empty() && is_proven(&report) == (mode == "Enforce"),
+            "{report:#?}"
+        );
         assert!(mode == "Enforce" || report.observed_writers.iter().any(|writer| writer.role == "worker"));
     }
 
@@ -368,23 +371,23 @@ pub fn known() -> ExamineRequest {
     ExamineRequest { is_known: true, is_activated: true, ..Default::default() }
 }
 
-pub async fn examine(backend: &MySql) -> Report {
+pub async fn examine(backend: &MySql) -> Examination {
     let report = backend.report(&ExamineRequest::default()).await.unwrap();
-    assert!(!report.examination.notes.iter().any(|note| note.contains("not deleted")), "{report:#?}");
+    assert!(!report.notes().iter().any(|note| note.contains("not deleted")), "{report:#?}");
     report
 }
 
-pub fn is_proven(report: &Report) -> bool {
-    conclude(&report.examination, None, Some(1), Timestamp::now()).1.is_some()
+pub fn is_proven(report: &Examination) -> bool {
+    conclude(report, None, Some(1), Timestamp::now()).1.is_some()
 }
 
 /// Examines a boundary, and asserts that it is proven.
-pub async fn prove(backend: &MySql) -> Report {
+pub async fn prove(backend: &MySql) -> Examination {
     let report = examine(backend).await;
     assert!(is_proven(&report), "{report:#?}");
     report
 }
 
-pub fn limits(report: &Report) -> Vec<String> {
-    report.examination.limits.iter().map(|limit| limit.name.to_string()).collect()
+pub fn limits(report: &Examination) -> Vec<String> {
+    report.limits().iter().map(|limit| limit.limit_name().unwrap().to_string()).collect()
 }

@@ -15,10 +15,7 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_postgres::{BoundaryRef, Postgres};
-use fencedlock_store::{
-    Activation, ConnectionSource, ExamineRequest, Owner,
-    proof::{Examination, conclude},
-};
+use fencedlock_store::{Activation, ConnectionSource, Examination, ExamineRequest, Owner, proof::conclude};
 use fencedlock_testkit::{eventually, repository};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};

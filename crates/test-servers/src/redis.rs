@@ -16,8 +16,7 @@ use fencedlock_core::{
 };
 use fencedlock_redis::{OPERATOR, Redis, RedisBoundaryRef, SharedState};
 use fencedlock_store::{
-    Activation, Change, ConnectionSource, ExamineError, ExamineRequest, Owner, Report,
-    proof::{Examination, conclude},
+    Activation, Change, ConnectionSource, Examination, ExamineError, ExamineRequest, Owner, proof::conclude,
 };
 use fencedlock_testkit::{TIMEOUT, eventually, eventually_blocking, reserve_port};
 use k8s_openapi::jiff::Timestamp;
@@ -347,11 +346,11 @@ pub async fn activate(boundary: &Redis, epoch: u64, name: &str) -> Activation {
 
 /// Examines a boundary whose lock has the given owner.
 pub async fn examine(boundary: &Redis, epoch: u64, name: &str) -> Examination {
-    report(boundary, epoch, name).await.unwrap().examination
+    report(boundary, epoch, name).await.unwrap()
 }
 
 /// The same examination as the operator receives it.
-pub async fn report(boundary: &Redis, epoch: u64, name: &str) -> Result<Report, ExamineError> {
+pub async fn report(boundary: &Redis, epoch: u64, name: &str) -> Result<Examination, ExamineError> {
     let request = ExamineRequest {
         is_known: true,
         is_activated: true,

@@ -15,7 +15,9 @@ use fencedlock_rules::{
     evidence::{Evidence, LockState},
     fenced,
     fenced::BoundaryFencing,
+    finding::Finding,
     lock::{BoundaryLookup, PresentBoundary, RequiredBoundary},
+    recorded_findings,
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
@@ -276,7 +278,7 @@ pub(super) fn evaluate_boundary(
         evidence: &evidence(boundary, account, options),
         now: options.now,
     };
-    boundary::evaluate(&facts, current_status(boundary, options).map_or(&[], |status| &status.limits))
+    boundary::evaluate(&facts)
 }
 
 /// The boundary's status, if it comes from a cluster and is about the current generation.
@@ -293,11 +295,11 @@ fn evidence(boundary: &BoundaryObject, account: Option<&FencedAccount>, options:
         Some(status) => {
             // A verdict in the status implies that the operator examined the boundary.
             let mut recorded =
-                evidence::BoundaryFindings { examined: true, ..evidence::from_status(status).0 };
+                evidence::BoundaryEvidence { examined: true, ..recorded_findings::from_status(status).0 };
             // The status can predate the deletion of the lock's External boundary.
             for (limit, _) in account.iter().flat_map(|account| &account.limits) {
-                if !recorded.limits.contains(limit) {
-                    recorded.limits.push(*limit);
+                if !recorded.findings.has_limit(*limit) {
+                    recorded.findings.push(Finding::limit(*limit, ""));
                 }
             }
             Evidence::Seen(Box::new(recorded))

@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc};
 use fencedlock_core::api::{ClaimKind, GuardMode, KubernetesBoundary};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation,
-    OperatorIdentity, Owner, PollCallback, QueuedReport, ReportExt, StoreError, Urgency, proof::Outcome,
-    report::KeepPartial, unqueued, weak_map::WeakMap,
+    OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency, examination::KeepPartial,
+    proof::Outcome, unqueued, weak_map::WeakMap,
 };
 use futures::{
     FutureExt, TryFutureExt,
@@ -265,7 +265,11 @@ impl Backend for Kubernetes {
         self.move_fence(owner).map_ok(Handover::Finished).boxed()
     }
 
-    fn examine<'a>(&'a self, request: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedReport<'a>> {
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        _: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(async move {
             let (report, errors) = self.run_examination(request).await.map_err(ExamineError::classify)?;
             // Report the first error that voids the proof, or else the first error.

@@ -4,20 +4,16 @@
 use std::collections::BTreeSet;
 
 use fencedlock_client::apiserver;
-use fencedlock_core::{
-    api::{
-        ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch, subject::parse_service_account,
-    },
-    with_fields,
+use fencedlock_core::api::{
+    ClaimKind, Contract, GuardMode, LimitName, Reacquire, WritesPerEpoch, subject::parse_service_account,
 };
-use fencedlock_rules::rbac::RbacPermission;
+use fencedlock_rules::{
+    finding::{Finding, Findings, Obstacle, Reason},
+    rbac::RbacPermission,
+};
 use fencedlock_store::{
-    ExamineRequest, OperatorIdentity, Report, StoreError, found_bypass,
-    found_bypass::FoundBypass,
-    proof::{
-        Bypass, ClaimForm, Examination, GuardScope, NamedLimit, OtherGuard, Outcome, Probe, ProbeFailure,
-        ProbeResults, Profile, run,
-    },
+    Examination, ExamineRequest, OperatorIdentity, StoreError,
+    proof::{ClaimForm, GuardScope, OtherGuard, Outcome, Probe, ProbeFailure, ProbeResults, Profile, run},
 };
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
@@ -103,14 +99,14 @@ struct TargetFences {
 
 impl TargetFences {
     /// Reports the differences as evidence of a bypass.
-    fn tampering(&self) -> Option<Bypass> {
+    fn tampering(&self) -> Option<Finding> {
         let (first, others) = self.differences.split_first()?;
         let text = format!(
             "a write bypassed the guard and changed the fence of a target: {first}{}. The operator will \
              repair it. Find the client that wrote it while the guard was not in effect",
             fencedlock_core::util::text::and_more(others.len())
         );
-        Some(Bypass { by_writer: false, text })
+        Some(Finding::bypass(false, text))
     }
 
     /// Checks that every API server refuses the creation of a named target.
@@ -153,7 +149,7 @@ impl Kubernetes {
     pub(super) async fn run_examination(
         &self,
         request: &ExamineRequest,
-    ) -> Result<(Report, Vec<StoreError>), StoreError> {
+    ) -> Result<(Examination, Vec<StoreError>), StoreError> {
         let identity = self.identity().await?;
         let policies = policies::inspect(&self.client, &identity.user).await?;
         let ResolvedTargets { resolved, uninstalled } = self.upgraded_targets().await?;
@@ -163,13 +159,14 @@ impl Kubernetes {
         let mut examination = self.describe_guard(&resolved, &policies, &fences, request);
         let mut errors = Vec::from_iter(uninstalled);
         if policies.problem.is_some() || fences.conflict.is_some() {
-            return Ok((examination.into(), errors));
+            return Ok((examination, errors));
         }
         if self.mode == GuardMode::Observe {
             // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
             let found = self.find_bypasses(&resolved, &policies.operators, &fences, request).await;
-            let problems = found.map(|(found, _)| found_bypass::split(found).1).unwrap_or_default();
-            return Ok((with_fields!(Report { problems, ..examination.into() }), errors));
+            let bypasses = found.map(|(found, _)| found).unwrap_or_default();
+            examination.findings.extend(bypasses.into_iter().filter_map(Finding::into_advisory));
+            return Ok((examination, errors));
         }
 
         if fences.all_named {
@@ -179,7 +176,7 @@ impl Kubernetes {
         let answers = examination.answers.insert(ProbeResults::default());
         match self.shared.servers.connect(&self.client).await {
             Ok(servers) => {
-                examination.notes.extend(servers.note.map(str::to_owned));
+                examination.findings.add_notes(servers.note.map(str::to_owned));
                 errors.extend(self.probe(&identity, &resolved, &servers, answers).await.err());
                 if fences.is_recorded {
                     answers.add(Probe::RecreatedRefused, fences.probe_creation(&record, &servers).await);
@@ -189,18 +186,15 @@ impl Kubernetes {
         }
 
         // Differences are expected while a spec change is being applied.
-        examination.bypasses.extend(fences.tampering().filter(|_| request.is_activated));
-        let mut problems = Vec::new();
+        examination.findings.extend(fences.tampering().filter(|_| request.is_activated));
         match self.find_bypasses(&resolved, &policies.operators, &fences, request).await {
             Ok((found, notes)) => {
-                let bypasses;
-                (bypasses, problems) = found_bypass::split(found);
-                examination.bypasses.extend(bypasses);
-                examination.notes.extend(notes);
+                examination.findings.extend(found);
+                examination.findings.add_notes(notes);
             }
             Err(error) => errors.push(error),
         }
-        Ok((with_fields!(Report { problems, ..examination.into() }), errors))
+        Ok((examination, errors))
     }
 
     /// Resolves the targets, after upgrading the stamps of earlier versions.
@@ -264,14 +258,18 @@ impl Kubernetes {
         let was_installed = !policies.is_absent || request.is_known;
         // A target whose stamp differs from the spec is not activated, whatever its epoch.
         let matches_spec = fences.differences.is_empty() && !fences.is_record_stale;
+        let mut findings =
+            Findings::from_iter(self.limits(resolved, policies.has_carry_policy, fences.all_named));
+        let reason =
+            if was_installed { Reason::GuardAltered } else { Reason::Unfinished(Obstacle::failure(None)) };
+        findings.add(&reason, policies.problem.clone());
+        findings.add(&Reason::TargetShared, fences.conflict.clone());
+        findings.add_notes(self.notes(resolved, policies));
         Examination {
-            guard_altered: policies.problem.clone().filter(|_| was_installed),
-            unfinished: policies.problem.clone().filter(|_| !was_installed),
-            shared: fences.conflict.clone(),
-            limits: self.limits(resolved, policies.has_carry_policy, fences.all_named),
+            findings,
             fence: fences.lowest.as_ref().filter(|_| matches_spec).map(fence),
             last_refused: Some(NOT_COUNTED.to_owned()),
-            notes: self.notes(resolved, policies),
+
             others: fences.other_guards.clone(),
             ..Examination::begun(self.profile(), format!("policies {}", policies.uids), policies.hash.clone())
         }
@@ -284,7 +282,7 @@ impl Kubernetes {
         operators: &[String],
         fences: &TargetFences,
         request: &ExamineRequest,
-    ) -> Result<(Vec<FoundBypass>, Vec<String>), StoreError> {
+    ) -> Result<(Vec<Finding>, Vec<String>), StoreError> {
         let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.namespace);
         // The grant names the owner's pod even if no fence does: with `claim: Annotation`, or while a target
         // is not stamped.
@@ -327,7 +325,7 @@ impl Kubernetes {
             move |rbac| {
                 let rbac = rbac.within(&context.namespaces());
                 let (bypasses, _) = bypass::evaluate::find(&rbac, &context, claim, &exempt);
-                let texts: Vec<_> = bypasses.into_iter().map(|bypass| bypass.text).collect();
+                let texts: Vec<_> = bypasses.into_iter().map(|bypass| bypass.message).collect();
                 (texts, operator_access(&rbac, &context))
             },
         );
@@ -442,12 +440,7 @@ impl Kubernetes {
         notes
     }
 
-    fn limits(
-        &self,
-        resolved: &[ResolvedTarget],
-        has_carry_policy: bool,
-        all_named: bool,
-    ) -> Vec<NamedLimit> {
+    fn limits(&self, resolved: &[ResolvedTarget], has_carry_policy: bool, all_named: bool) -> Vec<Finding> {
         let mut limits = Vec::new();
         let scaled: BTreeSet<_> = resolved
             .iter()
@@ -460,14 +453,14 @@ impl Kubernetes {
                  the target unchecked",
                 scaled.into_iter().collect::<Vec<_>>().join(", ")
             );
-            limits.push(NamedLimit { name: LimitName::ScaleNotFenced, detail });
+            limits.push(Finding::limit(LimitName::ScaleNotFenced, detail));
         }
         if !has_carry_policy && self.spec.claim == ClaimKind::PodIdentity {
             let detail = "the policy fencedlock-carry is missing, so the guard refuses owners that PUT \
                           objects built from scratch, and kubectl rollout undo: from Kubernetes 1.36 on, \
                           install the chart with guard.carry=true"
                 .to_owned();
-            limits.push(NamedLimit { name: LimitName::WholeObjectWritersRefused, detail });
+            limits.push(Finding::limit(LimitName::WholeObjectWritersRefused, detail));
         }
         limits
     }

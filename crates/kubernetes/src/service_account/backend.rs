@@ -2,7 +2,7 @@
 
 use fencedlock_store::{
     Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation, Owner, PollCallback,
-    QueuedReport, StoreError, Urgency, unqueued,
+    QueuedExamination, StoreError, Urgency, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -30,7 +30,11 @@ impl Backend for AccountGuard {
         retry_on_conflict(move || self.advance(owner, is_contract_withdrawn)).boxed()
     }
 
-    fn examine<'a>(&'a self, request: &'a ExamineRequest, _: Urgency) -> BoxFuture<'a, QueuedReport<'a>> {
+    fn examine<'a>(
+        &'a self,
+        request: &'a ExamineRequest,
+        _: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(retry_on_conflict(move || self.run_examination(request)).map_err(ExamineError::classify))
     }
 

@@ -1,16 +1,14 @@
 //! Examines a ServiceAccount boundary: its enrolment, policy, Role, probes and bypasses. Also applies the
 //! changes to a fence that need no owner, such as a switch to Observe.
 
-use fencedlock_core::{
-    api::{Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason},
-    with_fields,
+use fencedlock_core::api::{
+    Contract, GuardMode, InFlight, Reacquire, Refuse, WritesPerEpoch, conditions::reason,
 };
+use fencedlock_rules::finding::{self, Finding, Findings, Reason};
 use fencedlock_store::{
-    ExamineError, ExamineRequest, Report, ReportExt,
-    proof::{
-        ClaimForm, Examination, GuardScope, NamedLimit, Outcome, Probe, ProbeFailure, Profile, limit_detail,
-    },
-    report::KeepPartial,
+    Examination, ExamineError, ExamineRequest,
+    examination::KeepPartial,
+    proof::{ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, Profile, default_limit},
 };
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 
@@ -41,14 +39,14 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
 }
 
 /// Ends an examination with a finding that rules out a proof.
-fn unproven(mut report: Report, (reason, message): Obstacle) -> Report {
-    report.examination.unfinished = Some(message);
-    with_fields!(Report { voids_proof: true, unproven_reason: Some(reason), ..report })
+fn unproven(mut report: Examination, (reason, message): Obstacle) -> Examination {
+    report.findings.end_early(finding::Obstacle::named(reason), message);
+    Examination { voids_proof: true, ..report }
 }
 
 impl AccountGuard {
     /// A report with everything that follows from the spec.
-    fn initial_report(&self) -> Report {
+    fn initial_report(&self) -> Examination {
         let profile = Profile {
             contract: match self.spec.reacquire {
                 Reacquire::NewProcess => Contract::AfterActivation,
@@ -60,35 +58,38 @@ impl AccountGuard {
             stays_on_connection: false,
             judges: GuardScope::Everything,
         };
-        let limits = self.spec.declared_limits().into_iter();
+        let mut findings: Findings = self.spec.declared_limits().into_iter().map(default_limit).collect();
         let assumptions = drain_assumptions(self.spec.in_flight).filter(|_| self.mode == GuardMode::Enforce);
-        Report::from(Examination {
-            limits: limits.map(|name| NamedLimit { name, detail: limit_detail(name).to_owned() }).collect(),
+        findings.add_notes(assumptions);
+        Examination {
+            findings,
             last_refused: Some(NOT_COUNTED.to_owned()),
-            notes: Vec::from_iter(assumptions),
+
             ..Examination::begun(profile, String::new(), policy::guard_hash())
-        })
+        }
     }
 
-    pub(super) async fn run_examination(&self, request: &ExamineRequest) -> Result<Report, RoleError> {
+    pub(super) async fn run_examination(&self, request: &ExamineRequest) -> Result<Examination, RoleError> {
         let mut report = self.initial_report();
         let pod_namespace = request.pods_in.as_deref().unwrap_or(&self.boundary.namespace);
         let Some(mut guard) = self.read().await? else {
             return Ok(unproven(report, self.not_enrolled(pod_namespace)));
         };
-        let examination = &mut report.examination;
-        examination.server = format!("policy {}", guard.installation.as_deref().unwrap_or("missing"));
-        examination.shared = guard.role.fence().and_then(|fence| self.conflict(&fence));
-        if examination.shared.is_some() {
+        report.server = format!("policy {}", guard.installation.as_deref().unwrap_or("missing"));
+        report
+            .findings
+            .add(&Reason::TargetShared, guard.role.fence().and_then(|fence| self.conflict(&fence)));
+        if !report.is_sound() {
             return Ok(report);
         }
         let grant = self.lock_status().await?.grant;
         let pods = pods::list(&self.client, &guard.account).await?;
         report.images = pods::images(&pods);
         let fence = self.maintain(&mut guard, &pods, request).await?;
-        examination.fence = fence.as_ref().map(AccountFence::activated);
-        examination.guard_altered = guard.installation.clone().err().or_else(|| role_defect(&guard, request));
-        if examination.guard_altered.is_some() {
+        report.fence = fence.as_ref().map(AccountFence::activated);
+        let defect = guard.installation.clone().err().or_else(|| role_defect(&guard, request));
+        report.findings.add(&Reason::GuardAltered, defect);
+        if !report.is_sound() {
             return Ok(report);
         }
         report.warns = self.mode == GuardMode::Observe && guard.role.fence().is_some();
@@ -109,9 +110,11 @@ impl AccountGuard {
         match (self.mode, fence) {
             (GuardMode::Observe, _) => {
                 // Only a preview of what mode Enforce would find, so neither a bypass nor an error affects the verdict.
-                let mut preview = report.clone();
+                let mut preview = Findings::default();
                 drop(bypass::audit(self, &guard.account, &mut preview).await);
-                Ok(with_fields!(Report { problems: preview.problems, ..report }))
+                let bypasses = preview.iter().filter(|finding| finding.is_bypass()).cloned();
+                report.findings.extend(bypasses.filter_map(Finding::into_advisory));
+                Ok(report)
             }
             (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
             (GuardMode::Enforce, None) => {
@@ -162,9 +165,9 @@ impl AccountGuard {
         &self,
         guard: GuardObjects,
         fence: AccountFence,
-        mut report: Report,
-    ) -> Result<Report, RoleError> {
-        bypass::audit(self, &guard.account, &mut report).await?;
+        mut report: Examination,
+    ) -> Result<Examination, RoleError> {
+        bypass::audit(self, &guard.account, &mut report.findings).await?;
         match self.prove(guard, fence, report.clone()).await {
             Err(RoleError::Failed(error)) => report
                 .interrupted(ExamineError::classify(error), KeepPartial::Always)
@@ -177,27 +180,27 @@ impl AccountGuard {
         &self,
         mut guard: GuardObjects,
         mut fence: AccountFence,
-        mut report: Report,
-    ) -> Result<Report, RoleError> {
+        mut report: Examination,
+    ) -> Result<Examination, RoleError> {
         let settling = fence.unsettled.as_ref().and_then(|id| self.shared.elapsed(id, Milestone::Confirmed));
         if settling.is_some_and(|elapsed| elapsed < self.drain_time()) {
             return Ok(unproven(report, self.settling()));
         }
         let servers = self.kubernetes.servers.connect(&self.client).await?;
-        report.examination.notes.extend(servers.note.map(str::to_owned));
+        report.findings.add_notes(servers.note.map(str::to_owned));
         let results = self.run_probes(&servers, &guard.account, &fence).await?;
         guard.role.ensure_current().await?;
         match results {
-            Ok(results) => report.examination.answers = Some(results),
+            Ok(results) => report.answers = Some(results),
             Err(failure @ Unconfirmed::NotEnforcing(_)) => {
                 let outcome = Outcome::Failed(ProbeFailure::Accepted, failure.to_string());
-                report.examination.answers.get_or_insert_default().add(Probe::MissingClaimRefused, outcome);
+                report.answers.get_or_insert_default().add(Probe::MissingClaimRefused, outcome);
                 return Ok(report);
             }
             Err(failure) => {
                 // An unreachable server is no evidence against the last proof, unless a takeover skipped it.
                 report.voids_proof = fence.unsettled.is_some() || matches!(failure, Unconfirmed::Lagging(_));
-                report.examination.unfinished = Some(failure.to_string());
+                report.findings.end_early(finding::Obstacle::failure(None), failure.to_string());
                 return Ok(report);
             }
         }

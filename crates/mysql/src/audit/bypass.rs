@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::api::{Fix, FixExt, LimitName, MySqlBoundary, REASON_TO_WRITE};
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     RefusedLogins, RefusedLoginsExt,
     change_detector::fingerprint,
-    found_bypass::FoundBypass,
-    proof::NamedLimit,
     write_access,
     write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
@@ -69,16 +68,16 @@ pub(crate) const BUILT_IN_USERS: [&str; 6] =
     ["root", "mysql", "mariadb.sys", "mysql.sys", "mysql.session", "mysql.infoschema"];
 
 /// The results of the audit.
-pub(crate) struct Findings {
-    pub(crate) bypasses: Vec<FoundBypass>,
+pub(crate) struct AuditResults {
+    pub(crate) bypasses: Vec<Finding>,
     /// `UnclaimedWritesPass`, if it applies.
-    pub(crate) limit: Option<NamedLimit>,
+    pub(crate) limit: Option<Finding>,
     /// Names the users whose writes to shared tables the guard refuses.
     pub(crate) note: Option<String>,
     pub(crate) logins: RefusedLogins,
 }
 
-impl Findings {
+impl AuditResults {
     /// Changes whenever the findings that a verdict depends on do.
     pub(crate) fn digest(&self) -> u64 {
         fingerprint(format!("{:?}", (&self.bypasses, &self.limit)))
@@ -151,7 +150,7 @@ impl<'a> Audit<'a> {
         fingerprint((privileges, operator, tables, parents, routines))
     }
 
-    pub(crate) fn evaluate(&self) -> Findings {
+    pub(crate) fn evaluate(&self) -> AuditResults {
         let mut access = WriteAccess::default();
         access.trusted_roles.extend(BUILT_IN_USERS.map(str::to_owned));
         access.trusted_roles.insert(self.operator.clone());
@@ -209,7 +208,7 @@ impl<'a> Audit<'a> {
         };
         let logins = refused_logins(self.spec, self.privileges, &self.operator, &self.tables);
         let note = logins.note("spec.mysql.sharedWith").filter(|_| !self.spec.shared_tables.is_empty());
-        Findings {
+        AuditResults {
             // No privilege is revoked: the user may be another lock's operator, whose triggers need it.
             bypasses: write_access::bypasses(&access, &exempt, |_| None, remedy),
             limit: self.limit(),
@@ -298,7 +297,7 @@ impl<'a> Audit<'a> {
         self.routines.iter().filter(is_bypass).map(bypass).collect()
     }
 
-    fn limit(&self) -> Option<NamedLimit> {
+    fn limit(&self) -> Option<Finding> {
         let cause = self.spec.writer_users.iter().find_map(|writer| {
             if self.spec.shared_with.contains(writer) {
                 return Some(format!(
@@ -317,7 +316,7 @@ impl<'a> Audit<'a> {
             "{cause}: give the workers a user of their own (fencedlock guard print --worker-role NAME), or accept \
              the limit in spec.riskAcceptance.covers"
         );
-        Some(NamedLimit { name: LimitName::UnclaimedWritesPass, detail })
+        Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Finds the bypasses that follow from the server's settings and use. Examinations and checks both call it.
 
-use fencedlock_store::proof::Bypass;
+use fencedlock_rules::finding::Finding;
 
 use crate::connection::{error::Result, server::Server, session::Session};
 
@@ -9,7 +9,7 @@ pub(crate) async fn server_bypasses(
     session: &mut Session,
     server: &Server,
     has_keys: bool,
-) -> Result<Vec<Bypass>> {
+) -> Result<Vec<Finding>> {
     let uses_xa = has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
     let all = [
         (
@@ -29,5 +29,5 @@ pub(crate) async fn server_bypasses(
         ),
     ];
     let found = all.into_iter().filter(|(applies, _)| *applies);
-    Ok(found.map(|(_, text)| Bypass { by_writer: false, text: text.to_owned() }).collect())
+    Ok(found.map(|(_, text)| Finding::bypass(false, text)).collect())
 }

@@ -24,7 +24,7 @@ use super::{
     takes,
 };
 use crate::{
-    audit::bypass::Findings,
+    audit::bypass::AuditResults,
     connection::{
         error::Result,
         server::Server,
@@ -110,7 +110,7 @@ pub(crate) async fn record_examined(
 }
 
 /// Records the findings of an examination's bypass audit, for the next check to compare with.
-pub(crate) fn record_findings(context: &Context, findings: &Findings) {
+pub(crate) fn record_findings(context: &Context, findings: &AuditResults) {
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
         tracker.record_findings(findings.digest());
     }

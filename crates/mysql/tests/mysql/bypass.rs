@@ -2,15 +2,15 @@
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::ExamineRequest;
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use serde_json::json;
 
 /// The bypasses, each prefixed with `!` if a writer can use it.
 async fn bypasses(backend: &MySql) -> String {
-    let found = examine(backend).await.examination.bypasses;
+    let found = examine(backend).await.bypasses();
     found
         .iter()
-        .map(|bypass| format!("{}{}\n", if bypass.by_writer { "!" } else { "" }, bypass.text))
+        .map(|bypass| format!("{}{}\n", if bypass.is_writer_bypass() { "!" } else { "" }, bypass.message))
         .collect()
 }
 

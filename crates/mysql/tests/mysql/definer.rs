@@ -2,7 +2,7 @@
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::ExamineRequest;
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use serde_json::json;
 
 const DEFINER_MISSING: u16 = 1449;
@@ -47,7 +47,7 @@ fn add_login(server: &Server, login: &str) {
 async fn writes_survive_a_renamed_table_and_a_restricted_or_dropped_operator() {
     for mode in ["Observe", "Enforce"] {
         let server = server();
-        assert_eq!(examine(&backend(&server, "fencedlock", mode, "t")).await.examination.notes, [""; 0]);
+        assert_eq!(examine(&backend(&server, "fencedlock", mode, "t")).await.notes(), [""; 0]);
         server.sql("rename table app.t to app.sales");
         assert_eq!(writes(&server, "sales").await, [OK, OK], "{mode}");
         server.sql("rename table app.sales to app.t; revoke all privileges, grant option from fencedlock");
@@ -107,7 +107,7 @@ async fn a_guard_that_cannot_run_is_reported_and_repaired() {
             server.sql(change);
             let [web, _] = writes(&server, "t").await;
             assert_eq!(web, error, "{mode}: {change}");
-            let finding = backend.report(&known()).await.unwrap().examination.guard_altered.unwrap();
+            let finding = backend.report(&known()).await.unwrap().guard_altered().unwrap();
             assert!(
                 finding.contains("writes to table app.t are failing") && finding.contains(cause),
                 "{finding}"
@@ -120,7 +120,7 @@ async fn a_guard_that_cannot_run_is_reported_and_repaired() {
 
             let report = backend.report(&repair).await.unwrap();
             assert_eq!(is_proven(&report), mode == "Enforce" && login == "second", "{report:#?}");
-            assert!(report.examination.notes.iter().any(|note| note.contains("the triggers run as user")));
+            assert!(report.notes().iter().any(|note| note.contains("the triggers run as user")));
             assert_eq!((writes(&server, "t").await, server.triggers().as_str()), ([OK, OK], "3"), "{mode}");
         }
     }

@@ -1,6 +1,6 @@
 //! Scheduled events, which all write as the login `event_scheduler`.
 
-use fencedlock_test_servers::mysql::*;
+use fencedlock_test_servers::{FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
 
@@ -42,5 +42,5 @@ async fn events_are_listed_in_mode_observe_and_admitted_by_shared_with() {
     server.sql("create user eve; grant event on jobs.* to eve");
     prove(&backend).await;
     server.sql("grant insert on app.t to eve");
-    assert!(examine(&backend).await.examination.bypasses[0].text.contains("has EVENT"));
+    assert!(examine(&backend).await.bypasses()[0].message.contains("has EVENT"));
 }

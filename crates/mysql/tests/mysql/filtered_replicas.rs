@@ -1,6 +1,6 @@
 //! Replicas that copy only the application's schema.
 
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
 
@@ -58,7 +58,7 @@ async fn filtered_replicas_follow_a_guard_from_its_installation_to_its_purge() {
     primary.sql("drop user second");
     for mode in ["Observe", "Enforce", "Observe", "Observe"] {
         let backend = backend_at(url.clone(), None, &declared(mode)).with_additions(accepting_replicas());
-        assert_eq!(examine(&backend.with_database_epochs(Some(true))).await.examination.unfinished, None);
+        assert_eq!(examine(&backend.with_database_epochs(Some(true))).await.unfinished(), None);
         for replica in &replicas {
             assert_follows(&primary, replica).await;
         }
@@ -77,8 +77,8 @@ async fn no_routine_is_created_beside_a_replica_until_the_boundary_accepts_it() 
     let declared = shared("Observe", "t");
     let backend = primary.backend(&declared);
     let report = examine(&backend).await;
-    assert_eq!(report.unproven_reason, Some("SideEffectNotAccepted"));
-    assert!(report.examination.unfinished.unwrap().contains("acceptSideEffects lists FilteredReplicas"));
+    assert_eq!(report.unproven_reason(), Some("SideEffectNotAccepted"));
+    assert!(report.unfinished().unwrap().contains("acceptSideEffects lists FilteredReplicas"));
     assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains("FilteredReplicas"));
     assert!(primary.sql_error(&print(&declared, &[])).contains("does not list FilteredReplicas"));
     assert_eq!(primary.sql("show databases like 'fencedlock'"), "");

@@ -3,8 +3,8 @@
 use std::pin::pin;
 
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, Backend, ExamineRequest, MovedBy, QueuedReport, Urgency};
-use fencedlock_test_servers::{BackendExt, follower::Follower, mysql::*};
+use fencedlock_store::{Activation, Backend, ExamineRequest, MovedBy, QueuedExamination, Urgency};
+use fencedlock_test_servers::{BackendExt, FindingsExt, follower::Follower, mysql::*};
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::{future::join_all, poll};
 use serde_json::json;
@@ -29,7 +29,7 @@ fn fleet(server: &Server, count: usize) -> Vec<MySql> {
 }
 
 /// Takes every place of the routine and urgent examinations, until the result is dropped.
-async fn congest<'a>(backend: &'a MySql, request: &'a ExamineRequest) -> Vec<QueuedReport<'a>> {
+async fn congest<'a>(backend: &'a MySql, request: &'a ExamineRequest) -> Vec<QueuedExamination<'a>> {
     let urgencies = [Urgency::Urgent, Urgency::Urgent, Urgency::Routine];
     join_all(urgencies.map(|urgency| backend.examine(request, urgency))).await
 }
@@ -79,17 +79,17 @@ async fn a_dropped_trigger_and_a_new_bypass_overtake_the_queued_examinations() {
 
     server.drop_trigger("t1", "INSERT");
     let report = timeout(TIMEOUT, damaged).await.unwrap().await.unwrap();
-    assert!(report.examination.guard_altered.unwrap().contains("INSERT trigger"));
+    assert!(report.guard_altered().unwrap().contains("INSERT trigger"));
     server.sql("grant drop on app.t2 to web");
     let report = timeout(TIMEOUT, bypassed).await.unwrap().await.unwrap();
-    assert!(report.examination.bypasses[0].text.contains("DROP"), "{report:#?}");
+    assert!(report.bypasses()[0].message.contains("DROP"), "{report:#?}");
 
     server.sql(
         "create schema other; create table other.parent (id int primary key); alter table app.t2 add foreign key (id) \
          references other.parent (id) on delete cascade",
     );
     let report = timeout(TIMEOUT, fleet[2].examine(&request, Urgency::Urgent)).await.unwrap().await.unwrap();
-    assert!(report.examination.bypasses.iter().any(|bypass| bypass.text.contains("cascades")), "{report:#?}");
+    assert!(report.bypasses().iter().any(|bypass| bypass.message.contains("cascades")), "{report:#?}");
 
     assert!(followers[0].has_changed().await, "any change of the privileges calls for an examination");
     assert!(poll!(&mut intact).is_pending(), "an intact guard waits for its turn");

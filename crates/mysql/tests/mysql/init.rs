@@ -74,7 +74,7 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
     server.sql(&format!("create user fencedlock identified by 'fencedlock';\n{sql}"));
     let mut unclaimed = server.session("worker").await;
     assert_eq!(unclaimed.code(INSERT).await, OK);
-    assert_eq!(examine(&server.backend(&boundary)).await.examination.refused, Some(1));
+    assert_eq!(examine(&server.backend(&boundary)).await.refused, Some(1));
     // The operator's user is not proposed once it exists.
     assert_eq!(init(Some(&admin), &["--writer-role", "worker"]).unwrap().0, boundary);
 

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use fencedlock_store::{Backend, ExamineRequest};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{eventually, proxy::Proxy};
 use serde_json::json;
 
@@ -40,8 +40,7 @@ async fn observe_admits_and_records_every_writer() {
         "{report:#?}"
     );
     assert!(
-        report.examination.refused >= Some(2)
-            && report.examination.last_refused.unwrap().starts_with("user worker, claim team/a=1@")
+        report.refused >= Some(2) && report.last_refused.unwrap().starts_with("user worker, claim team/a=1@")
     );
 
     server.sql("drop schema fencedlock");
@@ -251,18 +250,15 @@ async fn script_installs_the_guard_where_the_operator_may_not() {
     let declared = |mode| boundary(mode, json!({"tables": [{"schema": "my_shop", "name": "o'dd ` $$ é"}]}));
     server.grant(&declared("Observe"), &[]);
     let report = examine(&server.backend(&declared("Observe"))).await;
-    assert_eq!(report.unproven_reason, Some("NotSupported"));
-    assert!(report.examination.unfinished.unwrap().contains("log_bin_trust_function_creators"));
+    assert_eq!(report.unproven_reason(), Some("NotSupported"));
+    assert!(report.unfinished().unwrap().contains("log_bin_trust_function_creators"));
 
     for mode in ["Observe", "Enforce", "Enforce"] {
         server.sql(&print(&declared(mode), &[]));
         let backend = server.backend(&declared(mode));
         activate(&backend, 2).await;
         let report = examine(&backend).await;
-        assert!(
-            report.examination.unfinished.is_none() && is_proven(&report) == (mode == "Enforce"),
-            "{report:#?}"
-        );
+        assert!(report.unfinished().is_none() && is_proven(&report) == (mode == "Enforce"), "{report:#?}");
     }
     let insert = "insert into my_shop.`o'dd `` $$ é` values (1)";
     assert_eq!(

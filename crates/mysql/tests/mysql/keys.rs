@@ -4,7 +4,7 @@ use std::{cell::Cell, sync::Arc};
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Activation, ExamineRequest, MovedBy};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
 
@@ -141,7 +141,7 @@ async fn take_follows_the_protocol_and_outlasts_a_stalled_owner() {
     assert_eq!(late.code(&format!("set @fencedlock_claim = null; {INSERT}")).await, NO_CLAIM);
 
     server.sql("xa start 'x'; xa end 'x'; xa prepare 'x'; xa rollback 'x'");
-    assert!(examine(&backend).await.examination.bypasses[0].text.contains("XA"));
+    assert!(examine(&backend).await.bypasses()[0].message.contains("XA"));
 }
 
 #[tokio::test]

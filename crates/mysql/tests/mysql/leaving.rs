@@ -2,7 +2,7 @@
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, MovedBy};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use serde_json::{Value, json};
 
 const PURGE: [&str; 5] = ["remove", "db", "-n", "team", "--purge"];
@@ -40,7 +40,7 @@ async fn an_opened_guard_refuses_only_former_owners_and_is_neither_proven_nor_an
     assert_eq!(server.sql("show databases like 'fencedlock'"), "");
     activate(&backend, 2).await;
     let proven = prove(&backend).await;
-    assert_eq!(prove(&neighbour).await.examination.others.len(), 1);
+    assert_eq!(prove(&neighbour).await.others.len(), 1);
     assert_eq!(created(&server, "unrelated").open().await, Ok(()));
     assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
     assert_eq!(backend.is_closed().await, Ok(true));
@@ -55,7 +55,7 @@ async fn an_opened_guard_refuses_only_former_owners_and_is_neither_proven_nor_an
     assert_eq!([backend.open().await, backend.open().await], [Ok(()), Ok(())]);
     assert_eq!(current.code("commit").await, OK);
     assert_eq!(writes(&server).await, [OK, NOT_OWNER, OK]);
-    assert_eq!(prove(&neighbour).await.examination.others, []);
+    assert_eq!(prove(&neighbour).await.others, []);
     assert_eq!(backend.is_closed().await, Ok(false));
 
     // Its lock is missing.
@@ -68,8 +68,8 @@ async fn an_opened_guard_refuses_only_former_owners_and_is_neither_proven_nor_an
 
     let with_lock = ExamineRequest { moved_by: MovedBy::Operator, ..known() };
     let closed = backend.report(&with_lock).await.unwrap();
-    assert!(is_proven(&closed) && closed.examination.guard_altered.is_none(), "{closed:#?}");
-    assert!(closed.voids_proof && closed.examination.server != proven.examination.server, "{closed:#?}");
+    assert!(is_proven(&closed) && closed.guard_altered().is_none(), "{closed:#?}");
+    assert!(closed.voids_proof && closed.server != proven.server, "{closed:#?}");
     assert_eq!(writes(&server).await, [NO_CLAIM, NOT_OWNER, OK]);
 }
 
@@ -216,10 +216,7 @@ async fn a_job_with_keys_runs_on_an_opened_guard_and_mode_observe_adopts_it_with
     assert_eq!(server.worker(99).await.code(INSERT).await, NOT_OWNER);
 
     let report = examine(&server.backend(&boundary("Observe", json!({})))).await;
-    assert!(
-        report.examination.guard_altered.is_none() && report.examination.unfinished.is_none(),
-        "{report:#?}"
-    );
+    assert!(report.guard_altered().is_none() && report.unfinished().is_none(), "{report:#?}");
     assert_eq!([next.code(INSERT).await, taker.code(INSERT).await], [OK, OK]);
 }
 
@@ -231,7 +228,7 @@ async fn an_opened_guard_leaves_its_table_to_another_lock_but_not_to_its_own() {
     backend.open().await.unwrap();
     let mut renamed = other("t");
     renamed["spec"]["lockRef"]["name"] = "a".into();
-    assert!(examine(&server.backend(&renamed)).await.examination.shared.unwrap().contains("guard remove"));
+    assert!(examine(&server.backend(&renamed)).await.shared().unwrap().contains("guard remove"));
 
     let successor = server.backend(&other("t"));
     activate(&successor, 5).await;

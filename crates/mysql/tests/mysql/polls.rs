@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_test_servers::{follower::Follower, mysql::*};
+use fencedlock_test_servers::{FindingsExt, follower::Follower, mysql::*};
 use serde_json::json;
 
 #[derive(PartialEq)]
@@ -103,6 +103,6 @@ async fn every_input_of_the_audit_is_followed() {
         server.sql(change);
         assert_eq!(reports().await, (examines != Examines::Nothing, examines == Examines::All), "{change}");
     }
-    assert!(!examine(&backend).await.examination.bypasses.is_empty());
+    assert!(!examine(&backend).await.bypasses().is_empty());
     assert_eq!(reports().await, (false, false), "a check finds what the examination has found");
 }

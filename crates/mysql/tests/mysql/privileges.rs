@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use fencedlock_store::{Activation, Backend, ExamineRequest};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use serde_json::json;
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -62,14 +62,14 @@ async fn the_administrator_of_each_managed_service_can_set_up_an_operator() {
 
     let notes = set_up_as_master(&server, &rds, &declared);
     assert!(notes.contains("cannot terminate") && notes.contains("SHOW_ROUTINE") != is_mariadb(), "{notes}");
-    assert!(prove(&backend).await.cannot_terminate.unwrap().contains("mysql.rds_kill"));
+    assert!(prove(&backend).await.cannot_terminate().unwrap().contains("mysql.rds_kill"));
 
     // Cloud SQL and Azure have no MariaDB.
     for (dynamic, may_terminate) in [(CLOUD_SQL, true), (AZURE, false)].into_iter().filter(|_| !is_mariadb())
     {
         let notes = set_up_as_master(&server, &format!("{RDS}{dynamic}"), &declared);
         assert_eq!(notes.is_empty(), may_terminate, "{notes}");
-        assert_eq!(prove(&backend).await.cannot_terminate.is_none(), may_terminate, "{dynamic}");
+        assert_eq!(prove(&backend).await.cannot_terminate().is_none(), may_terminate, "{dynamic}");
     }
 
     server.sql("create procedure mysql.rds_kill(thread bigint) kill thread");
@@ -77,7 +77,7 @@ async fn the_administrator_of_each_managed_service_can_set_up_an_operator() {
     for privileges in [rds].into_iter().chain(aurora) {
         let notes = set_up_as_master(&server, &privileges, &declared);
         assert_eq!(notes.is_empty(), is_mariadb() || privileges.ends_with(AURORA), "{notes}");
-        assert_eq!(prove(&backend).await.cannot_terminate, None);
+        assert_eq!(prove(&backend).await.cannot_terminate(), None);
         let mut stalled = server.session("worker").await;
         let claim = stalled.take("team/a", "k").await;
         stalled.claim(&claim).await;
@@ -94,7 +94,7 @@ async fn an_operator_that_cannot_terminate_says_so_and_waits() {
     let mut server = Server::new();
     let backend = server.backend(&boundary("Enforce", json!({"patience": "0s"})));
     activate(&backend, 1).await;
-    assert_eq!(prove(&backend).await.cannot_terminate, None);
+    assert_eq!(prove(&backend).await.cannot_terminate(), None);
     let mut cases = vec![("connection admin on *.*", "CONNECTION ADMIN")];
     if !is_mariadb() {
         cases = vec![
@@ -104,7 +104,7 @@ async fn an_operator_that_cannot_terminate_says_so_and_waits() {
     }
     for (epoch, (privilege, expected)) in (1..).zip(cases) {
         server.sql(&format!("revoke {privilege} from fencedlock"));
-        assert!(prove(&backend).await.cannot_terminate.unwrap().contains(expected));
+        assert!(prove(&backend).await.cannot_terminate().unwrap().contains(expected));
         let mut stalled = server.worker(epoch).await;
         stalled.text(&format!("start transaction; {INSERT}")).await;
         let outcome = backend.activate_now(&owner(epoch + 1)).await;
@@ -116,7 +116,7 @@ async fn an_operator_that_cannot_terminate_says_so_and_waits() {
 
     // MariaDB lists its locks without it.
     server.restart(&["--performance-schema=OFF"]);
-    let cause = prove(&backend).await.cannot_terminate;
+    let cause = prove(&backend).await.cannot_terminate();
     assert_eq!(
         cause.map(|cause| cause.starts_with("performance_schema is off")),
         (!is_mariadb()).then_some(true)

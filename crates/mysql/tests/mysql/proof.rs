@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use fencedlock_store::{ExamineRequest, proof::conclude};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
 
@@ -26,10 +26,7 @@ async fn proof_changes_no_data_and_counts_only_real_refusals() {
     let checksum = "checksum table app.t, app.empty, app.audit";
     let before = server.sql(checksum);
     let first = prove(&backend).await;
-    assert_eq!(
-        (limits(&first), first.examination.refused, first.examination.not_durable),
-        (vec![], Some(0), None)
-    );
+    assert_eq!((limits(&first), first.refused, first.not_durable()), (vec![], Some(0), None));
 
     assert_eq!(server.worker(1).await.code(INSERT).await, NOT_OWNER);
     assert_eq!(server.sql(checksum), before);
@@ -37,7 +34,7 @@ async fn proof_changes_no_data_and_counts_only_real_refusals() {
     let mut owner = server.worker(2).await;
     owner.text("start transaction; update app.t set v = 'open'").await;
     let second = prove(&backend).await;
-    assert_eq!((second.examination.server, second.examination.refused), (first.examination.server, Some(1)));
+    assert_eq!((second.server, second.refused), (first.server, Some(1)));
     assert_eq!(owner.code("commit").await, OK);
 }
 
@@ -63,8 +60,8 @@ async fn each_defect_of_the_guard_fails_a_probe() {
         let backend = server.enforcing().with_defect(original, defect);
         activate(&backend, 2).await;
         let report = examine(&backend).await;
-        let (findings, proof) = conclude(&report.examination, None, Some(1), Timestamp::now());
-        let failure = findings.stale_accepted.or(findings.owner_refused).unwrap_or_default();
+        let (findings, proof) = conclude(&report, None, Some(1), Timestamp::now());
+        let failure = findings.stale_accepted().or_else(|| findings.owner_refused()).unwrap_or_default();
         assert!(proof.is_none() && failure.starts_with(probe), "{defect}: {failure}: {report:#?}");
     }
     assert_eq!(server.sql("select v from app.t"), "first");
@@ -96,23 +93,20 @@ async fn table_swap_and_dropped_trigger_void_the_proof_until_repaired() {
     assert_eq!(former.code(INSERT).await, OK);
     eventually("the poll to notice", async || changes.load(Ordering::SeqCst) > 1).await;
     let report = examine(&backend).await;
-    assert!(!is_proven(&report) && report.examination.guard_altered.unwrap().contains("app.t was replaced"));
+    assert!(!is_proven(&report) && report.guard_altered().unwrap().contains("app.t was replaced"));
 
     let repaired = backend.report(&ExamineRequest { repair: true, ..Default::default() }).await.unwrap();
-    assert!(
-        is_proven(&repaired) && repaired.examination.server != proven.examination.server,
-        "{repaired:#?}"
-    );
+    assert!(is_proven(&repaired) && repaired.server != proven.server, "{repaired:#?}");
     assert_eq!((former.code(INSERT).await, server.triggers().as_str()), (NOT_OWNER, "3"));
 
     server.drop_trigger("t", "DELETE");
-    assert!(examine(&backend).await.examination.guard_altered.unwrap().contains("DELETE trigger"));
+    assert!(examine(&backend).await.guard_altered().unwrap().contains("DELETE trigger"));
     activate(&backend, 3).await;
     assert_eq!(former.code("delete from app.t").await, NOT_OWNER);
 
     server.sql("drop schema fencedlock");
     let known = ExamineRequest { is_known: true, ..Default::default() };
-    assert!(backend.report(&known).await.unwrap().examination.guard_altered.unwrap().contains("is missing"));
+    assert!(backend.report(&known).await.unwrap().guard_altered().unwrap().contains("is missing"));
     let repair = ExamineRequest { repair: true, owner: Some(owner(3)), ..known };
     backend.report(&repair).await.unwrap();
     activate(&backend, 3).await;

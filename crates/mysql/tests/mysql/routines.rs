@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use fencedlock_store::ExamineRequest;
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{TIMEOUT, eventually};
 use serde_json::json;
 use tokio::sync::mpsc::unbounded_channel;
@@ -62,10 +62,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
         let is_skipped = !is_mariadb() && expected == function && code == OK;
         assert!(code == stale_write || is_skipped, "{change}: {code}");
         let report = backend.report(&known()).await.unwrap();
-        assert!(
-            !is_proven(&report) && report.examination.guard_altered.unwrap().contains(expected),
-            "{change}"
-        );
+        assert!(!is_proven(&report) && report.guard_altered().unwrap().contains(expected), "{change}");
         assert!(is_proven(&backend.report(&repair).await.unwrap()), "{change}");
         server.assert_guarded(&backend, "Enforce").await;
     }
@@ -92,8 +89,8 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     assert_eq!(server.worker(3).await.code(INSERT).await, OK);
 
     server.sql(&format!("grant alter routine on function {function} to worker"));
-    let bypass = examine(&backend).await.examination.bypasses.pop().unwrap();
-    assert!(bypass.by_writer && bypass.text.contains("ALTER ROUTINE"), "{bypass:?}");
+    let bypass = examine(&backend).await.bypasses().pop().unwrap();
+    assert!(bypass.is_writer_bypass() && bypass.message.contains("ALTER ROUTINE"), "{bypass:?}");
 }
 
 #[tokio::test]
@@ -209,8 +206,8 @@ async fn observe_records_each_table_without_a_warning_or_a_statement_in_the_bina
             report.observed_writers.iter().map(|w| (w.target.clone().unwrap(), w.count)).collect();
         writers.sort();
         assert_eq!(writers, [("app.t".to_owned(), Some(1)), ("app.u".to_owned(), Some(1))]);
-        assert_eq!(report.examination.refused, Some(2));
-        assert_eq!(report.examination.last_refused.unwrap(), "user worker, claim team/a=1@99 é");
+        assert_eq!(report.refused, Some(2));
+        assert_eq!(report.last_refused.unwrap(), "user worker, claim team/a=1@99 é");
     }
 }
 
@@ -233,7 +230,7 @@ async fn observe_logs_a_session_once_per_table_and_second_although_it_alternates
     }
     let report = examine(&backend).await;
     let counts: Vec<_> = report.observed_writers.iter().map(|writer| writer.count).collect();
-    assert_eq!((counts, report.examination.refused), (vec![Some(2); 4], Some(8)));
+    assert_eq!((counts, report.refused), (vec![Some(2); 4], Some(8)));
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use std::{
 
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, StoreError};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use serde_json::json;
 use tokio::{
@@ -18,8 +18,8 @@ use tokio::{
 
 async fn assert_unsupported(backend: &MySql, expected: &str) {
     let report = examine(backend).await;
-    assert!(report.voids_proof && report.unproven_reason == Some("NotSupported"), "{report:#?}");
-    assert!(report.examination.unfinished.unwrap().contains(expected));
+    assert!(report.voids_proof && report.unproven_reason() == Some("NotSupported"), "{report:#?}");
+    assert!(report.unfinished().unwrap().contains(expected));
     assert!(backend.activate_now(&owner(1)).await.unwrap_err().to_string().contains(expected));
 }
 
@@ -78,10 +78,10 @@ async fn unsupported_and_volatile_servers_are_named_in_observe() {
 
     for setting in ["innodb_flush_log_at_trx_commit", "sync_binlog"] {
         server.sql(&format!("set global {setting} = 2"));
-        assert!(examine(&backend).await.examination.not_durable.unwrap().starts_with(setting));
+        assert!(examine(&backend).await.not_durable().unwrap().starts_with(setting));
         server.sql(&format!("set global {setting} = 1"));
     }
-    assert_eq!(examine(&backend).await.examination.not_durable, None);
+    assert_eq!(examine(&backend).await.not_durable(), None);
 
     for (changes, expected) in [
         (json!({"writerUsers": ["worker@%"]}), "without a host"),
@@ -140,7 +140,7 @@ async fn a_backup_of_the_binary_log_is_no_replica() {
     let (needed, scope) =
         if is_mariadb() { ("REPLICATION MASTER ADMIN", "*.*") } else { ("select", "performance_schema.*") };
     server.sql(&format!("revoke {needed} on {scope} from fencedlock"));
-    let detail = examine(&backend).await.examination.limits.remove(0).detail;
+    let detail = examine(&backend).await.limits().remove(0).message;
     assert!(detail.contains("user root") && detail.contains("backups and change capture"), "{detail}");
     backup.kill().unwrap();
     backup.wait().unwrap();
@@ -191,7 +191,7 @@ async fn activation_waits_for_a_semi_synchronous_replica() {
         primary.sql(&format!("set global {setting}"));
         let report = examine(&backend).await;
         assert_eq!(limits(&report), ["FailoverMayForget"], "{setting}");
-        let detail = &report.examination.limits[0].detail;
+        let detail = &report.limits()[0].message;
         assert!(detail.contains(&timeout) && detail.contains(&waits), "{detail}");
         primary.sql(&safe);
     }

@@ -1,7 +1,7 @@
 //! Tables that other users and other locks write too.
 
 use fencedlock_store::Activation;
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
@@ -34,10 +34,7 @@ async fn other_users_need_no_claim_and_delay_no_takeover() {
     }
 
     let report = prove(&backend).await;
-    assert!(
-        limits(&report) == ["NoClaimSeen"] && report.examination.notes[0].contains("\"stranger\""),
-        "{report:#?}"
-    );
+    assert!(limits(&report) == ["NoClaimSeen"] && report.notes()[0].contains("\"stranger\""), "{report:#?}");
     assert_eq!(server.worker(2).await.code(INSERT).await, OK);
     for _ in 0..2 {
         assert_eq!(limits(&prove(&backend).await), [""; 0]);
@@ -78,11 +75,11 @@ async fn wildcard_follows_the_schema_and_two_locks_share_a_table() {
         server.backend(&boundary)
     };
     let exclusive = of_other_lock(boundary("Enforce", json!({})));
-    assert!(examine(&exclusive).await.examination.shared.unwrap().contains("team/db"));
+    assert!(examine(&exclusive).await.shared().unwrap().contains("team/db"));
     assert!(exclusive.activate_now(&owner(5)).await.is_err());
     let sharing = of_other_lock(shared("Enforce", "t"));
     activate(&sharing, 5).await;
-    assert_eq!(prove(&sharing).await.examination.others[0].boundary, "team/db");
+    assert_eq!(prove(&sharing).await.others[0].boundary, "team/db");
     prove(&backend).await;
     let other = claim(5).replace("team/a", "team/b");
     for (epoch, expected) in [(2, OK), (1, NOT_OWNER)] {

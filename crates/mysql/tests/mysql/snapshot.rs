@@ -5,7 +5,7 @@ use std::sync::Arc;
 use fencedlock_core::api::BoundarySpecAdditions;
 use fencedlock_mysql::MySql;
 use fencedlock_store::{Backend, proof::conclude};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::TIMEOUT;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
@@ -168,7 +168,7 @@ async fn observe_judges_a_fresh_claim_by_the_time_of_its_write() {
     let server = server(&[]);
     for has_keys in [false, true] {
         let lock = Lock::new(&server, "Observe", has_keys);
-        let before = examine(&lock.backend).await.examination.refused.unwrap();
+        let before = examine(&lock.backend).await.refused.unwrap();
         let (mut valid, mut stale) = (server.session("worker").await, server.session("worker").await);
         let first = lock.hand_over().await;
         valid.claim_fresh(&first).await;
@@ -181,7 +181,7 @@ async fn observe_judges_a_fresh_claim_by_the_time_of_its_write() {
         valid.claim_fresh(&lock.hand_over().await).await;
         valid.text(INSERT).await;
         for _ in 0..2 {
-            let examination = examine(&lock.backend).await.examination;
+            let examination = examine(&lock.backend).await;
             assert_eq!(examination.refused, Some(before + 1), "{has_keys}");
             assert_eq!(examination.last_refused, Some(format!("user worker, claim {first}")));
         }
@@ -191,7 +191,7 @@ async fn observe_judges_a_fresh_claim_by_the_time_of_its_write() {
         valid.text(INSERT).await;
         lock.hand_over().await;
         server.sql("delete from fencedlock.former_claims");
-        assert_eq!(examine(&lock.backend).await.examination.refused, Some(before + 2));
+        assert_eq!(examine(&lock.backend).await.refused, Some(before + 2));
     }
 }
 
@@ -226,9 +226,8 @@ async fn a_guard_without_the_check_loses_an_update_and_fails_the_probe() {
     for has_keys in [false, true] {
         let mut lock = Lock::new(&server, "Enforce", has_keys);
         lock.backend = lock.backend.with_defect(WITHOUT_CHECK.0, WITHOUT_CHECK.1);
-        let (findings, proof) =
-            conclude(&examine(&lock.backend).await.examination, None, Some(1), Timestamp::now());
-        assert!(proof.is_none() && findings.stale_accepted.unwrap().contains("snapshot is older"));
+        let (findings, proof) = conclude(&examine(&lock.backend).await, None, Some(1), Timestamp::now());
+        assert!(proof.is_none() && findings.stale_accepted().unwrap().contains("snapshot is older"));
         assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
     }
 }
@@ -238,9 +237,9 @@ async fn observe_counts_an_old_snapshot() {
     let server = server(&[]);
     for has_keys in [false, true] {
         let lock = Lock::new(&server, "Observe", has_keys);
-        let before = examine(&lock.backend).await.examination.refused.unwrap();
+        let before = examine(&lock.backend).await.refused.unwrap();
         assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
-        let examination = examine(&lock.backend).await.examination;
+        let examination = examine(&lock.backend).await;
         assert_eq!(examination.refused, Some(before + 1));
         assert!(examination.last_refused.unwrap().contains("snapshot is older"));
     }
@@ -251,10 +250,9 @@ async fn a_mixed_binary_log_hides_the_snapshot_and_prevents_a_proof() {
     let server = server(&[]);
     server.sql("set global binlog_format = 'MIXED'");
     let lock = Lock::new(&server, "Enforce", false);
-    let (findings, proof) =
-        conclude(&examine(&lock.backend).await.examination, None, Some(1), Timestamp::now());
-    assert!(proof.is_none() && findings.stale_accepted.is_none(), "{findings:#?}");
-    assert!(findings.bypass.unwrap().contains("binlog_format MIXED"));
+    let (findings, proof) = conclude(&examine(&lock.backend).await, None, Some(1), Timestamp::now());
+    assert!(proof.is_none() && findings.stale_accepted().is_none(), "{findings:#?}");
+    assert!(findings.bypass().unwrap().contains("binlog_format MIXED"));
     assert_eq!(lock.increment_twice("repeatable read").await, (None, "1".to_owned()));
 
     // A session keeps its format, and the operator cannot see it.
@@ -277,12 +275,12 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     let server = server(&[]);
     let mut lock = Lock::new(&server, "Observe", false);
     if !is_mariadb() {
-        return assert_eq!(examine(&lock.backend).await.unproven_reason, None);
+        return assert_eq!(examine(&lock.backend).await.unproven_reason(), None);
     }
     server.sql("set global innodb_snapshot_isolation = on, binlog_format = 'MIXED'");
     let report = examine(&lock.backend).await;
-    assert_eq!(report.unproven_reason, Some("SideEffectNotAccepted"));
-    assert!(report.examination.unfinished.unwrap().contains("acceptSideEffects lists SnapshotConflicts"));
+    assert_eq!(report.unproven_reason(), Some("SideEffectNotAccepted"));
+    assert!(report.unfinished().unwrap().contains("acceptSideEffects lists SnapshotConflicts"));
     assert!(lock.backend.activate_now(&owner(1)).await.is_err());
     assert_eq!(server.sql("show databases like 'fencedlock'"), "");
 
@@ -291,7 +289,7 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     let accepted: BoundarySpecAdditions =
         serde_json::from_value(json!({"acceptSideEffects": ["SnapshotConflicts"]})).unwrap();
     lock.backend = lock.backend.with_additions(accepted);
-    assert_eq!(examine(&lock.backend).await.examination.notes, [""; 0]);
+    assert_eq!(examine(&lock.backend).await.notes(), [""; 0]);
     let mut former = server.claiming("worker", &lock.hand_over().await).await;
     let mut web = server.session("web").await;
     for session in [&mut former, &mut web] {
@@ -302,8 +300,5 @@ async fn observe_is_withheld_where_it_could_fail_a_write() {
     web.text("commit").await;
 
     let report = examine(&unaccepted).await;
-    assert!(
-        report.examination.notes[0].contains("SnapshotConflicts") && server.triggers() == "3",
-        "{report:#?}"
-    );
+    assert!(report.notes()[0].contains("SnapshotConflicts") && server.triggers() == "3", "{report:#?}");
 }

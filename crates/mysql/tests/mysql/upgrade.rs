@@ -3,8 +3,8 @@
 use std::{cell::Cell, fs};
 
 use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, Backend, ExamineError, ExamineRequest, Report};
-use fencedlock_test_servers::{BackendExt, mysql::*};
+use fencedlock_store::{Activation, Backend, Examination, ExamineError, ExamineRequest};
+use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::{eventually, repository};
 use serde_json::{Value, json};
 
@@ -60,7 +60,7 @@ impl Stored {
     }
 
     /// Examines the guard while both owners write.
-    async fn examine_under_writes(&mut self, request: &ExamineRequest) -> Report {
+    async fn examine_under_writes(&mut self, request: &ExamineRequest) -> Examination {
         let is_done = Cell::new(false);
         let examine = async {
             // An attempt may find the table busy.
@@ -100,13 +100,13 @@ async fn a_guard_with_keys_is_upgraded_while_its_owner_writes() {
         let report = stored.examine_under_writes(&known()).await;
         assert!(is_proven(&report) && report.voids_proof == voids_proof, "{release}: {report:#?}");
         assert_eq!(limits(&report), ["TicketOrderNotChecked"]);
-        assert!(report.examination.notes[0].contains("run as user \"fencedlock\""), "{report:#?}");
+        assert!(report.notes()[0].contains("run as user \"fencedlock\""), "{report:#?}");
         assert_eq!(stored.server.sql(DEFINERS), "fencedlock\t3");
 
         // The new grants let the operator hand the guard to its role.
         stored.server.grant(&stored.declared, &["--database-epochs"]);
         let report = stored.examine_under_writes(&known()).await;
-        assert!(is_proven(&report) && report.examination.notes.is_empty(), "{release}: {report:#?}");
+        assert!(is_proven(&report) && report.notes().is_empty(), "{release}: {report:#?}");
         assert_eq!(stored.server.sql(DEFINERS), "fencedlock_guard\t3");
 
         let Stored { server, current, former, .. } = &mut stored;
@@ -154,13 +154,13 @@ async fn a_guard_of_812825b_stays_proven_until_an_administrator_upgrades_it() {
     for _ in 0..2 {
         let report = stored.examine_under_writes(&known()).await;
         assert!(is_proven(&report) && !report.voids_proof, "{report:#?}");
-        assert!(report.examination.notes[0].contains("have an administrator apply"), "{report:#?}");
+        assert!(report.notes()[0].contains("have an administrator apply"), "{report:#?}");
     }
     assert!(!stored.starts_no_snapshot().await);
 
     assert_eq!(stored.server.sql(&print(&stored.declared, &["--database-epochs"])), "");
     let report = stored.examine_under_writes(&known()).await;
-    assert!(is_proven(&report) && report.examination.notes.is_empty(), "{report:#?}");
+    assert!(is_proven(&report) && report.notes().is_empty(), "{report:#?}");
     assert!(stored.starts_no_snapshot().await);
 }
 
@@ -174,7 +174,7 @@ async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedu
     let report = stored.examine_under_writes(&known()).await;
     assert!(is_proven(&report), "{report:#?}");
     assert!(stored.server.sql("show grants for narrow").contains("take_key"));
-    let is_postponed = report.examination.notes.iter().any(|note| note.contains("EXECUTE on fencedlock.*"));
+    let is_postponed = report.notes().iter().any(|note| note.contains("EXECUTE on fencedlock.*"));
     assert_eq!([is_postponed, !stored.starts_no_snapshot().await], [!is_mariadb(); 2], "{report:#?}");
 
     stored.server.sql("grant execute on fencedlock.* to narrow");

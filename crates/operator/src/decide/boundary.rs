@@ -17,19 +17,13 @@ use fencedlock_core::{
 use fencedlock_rules::{
     acceptance,
     conditions::{health, health::StoreHealth},
-    coverage,
     evidence::{Evidence, LockState},
     schema::FieldError,
 };
-use fencedlock_store::{Owner, Report, fence, proof};
+use fencedlock_store::{Examination, Owner, fence};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::{
-    activations::has_fence_of,
-    events::{self, EventDraft},
-    observing,
-    orphans::{self, Orphan},
-};
+use super::{activations::has_fence_of, events, events::EventDraft, observing};
 
 /// The epoch and holder of a fence as last read or set. `None` means that the boundary has no fence.
 pub(crate) type KnownFence = Option<(Epoch, String)>;
@@ -62,8 +56,7 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub replication: Option<api::ReplicationStatus>,
     /// The result of this process's coverage check.
     pub coverage: Option<api::Coverage>,
-    /// The details of the limits that the operator derived itself.
-    pub(crate) derived_limits: Vec<(api::LimitName, String)>,
+
     /// Whether this process has activated the boundary's current generation for the lock's recorded owner.
     pub(crate) is_activated: bool,
     /// The fence that this process last read or set.
@@ -82,10 +75,9 @@ pub(crate) struct BoundarySnapshot<'a> {
     pub proof: Option<api::Proof>,
     /// The last drill.
     pub drill: Option<Drill>,
-    /// The report of the last examination.
-    pub last: Option<Arc<Report>>,
-    /// Guards in the same store whose WriteBoundary was deleted.
-    pub(crate) orphans: Vec<Orphan>,
+    /// The result of the last examination.
+    pub last: Option<Arc<Examination>>,
+
     /// The `Reconciled` condition, from the ledger of a receiver that cannot refuse writes.
     pub reconciled: Option<ConditionDraft>,
     /// The time of the decision.
@@ -120,21 +112,20 @@ pub(crate) fn decide(observed: &BoundarySnapshot<'_>) -> BoundaryDecision {
         evidence: &observed.evidence,
         now: *now,
     };
-    let limits = limits(observed);
-    let evaluation = fencedlock_rules::boundary::evaluate(&facts, &limits);
+    let evaluation = fencedlock_rules::boundary::evaluate(&facts);
     let owner =
         owner(observed.lock, |_| observed.is_activated).map(|owner| (owner.epoch, owner.holder().to_owned()));
     let needs_reactivation =
         |seen: &KnownFence| lock_state.is_missed_by(seen.as_ref()) || (owner.is_some() && *seen != owner);
-    let status = next_status(observed, &evaluation, limits);
+    let status = next_status(observed, &evaluation);
     let rolled_back = fence_rolled_back(boundary, lock_state, unreported.fence.as_ref());
     let newly_refused = newly_refused(observed);
     let event_input = events::ExaminationEvents {
         rolled_back: rolled_back.as_deref(),
         void: unreported.void.as_deref(),
         refused: newly_refused,
-        last_refused: observed.last.as_ref().and_then(|last| last.examination.last_refused.as_deref()),
-        orphans: &observed.orphans,
+        last_refused: observed.last.as_ref().and_then(|last| last.last_refused.as_deref()),
+        examined: observed.evidence.seen().filter(|seen| seen.examined),
     };
     let acceptance_changes_at = accepted(boundary, *now).and_then(|(_, _, until)| until);
     let guard_proven_until = fencedlock_rules::boundary::guard_proven_until(&facts);
@@ -215,48 +206,26 @@ fn fence_rolled_back(
     is_rolled_back(boundary, now).then_some(text)
 }
 
-/// The limits with their details: from this process's checks where it has made them, and otherwise from the
-/// status.
-fn limits(observed: &BoundarySnapshot<'_>) -> Vec<api::Limit> {
-    let BoundarySnapshot { boundary, evidence, last, now, .. } = observed;
-    let recorded = boundary.status.as_ref().map_or(&[][..], |status| &status.limits);
-    let Evidence::Seen(seen) = evidence else { return recorded.to_vec() };
-    let limit = |&name| {
-        let recorded = || recorded.iter().find(|limit| limit.name == name).map(|limit| limit.detail.clone());
-        let detail = match (name, last) {
-            _ if let Some((_, detail)) = observed.derived_limits.iter().find(|(limit, _)| *limit == name) => {
-                Some(detail.clone())
-            }
-            (api::LimitName::WritesNotCovered, _) => {
-                observed.coverage.as_ref().map_or_else(recorded, coverage::limit_detail)
-            }
-            (_, Some(last)) => last
-                .examination
-                .limits
-                .iter()
-                .find(|limit| limit.name == name)
-                .map(|limit| limit.detail.clone()),
-            (_, None) => recorded(),
-        };
-        let detail = shorten(
-            detail.as_deref().unwrap_or_else(|| proof::limit_detail(name)),
-            api::conditions::MAX_MESSAGE,
-        );
-        api::Limit { name, detail, accepted: acceptance::is_accepted(&boundary.spec, name, *now) }
+/// The next value of `status.limits`.
+fn limits(BoundarySnapshot { boundary, evidence, now, .. }: &BoundarySnapshot<'_>) -> Vec<api::Limit> {
+    let Evidence::Seen(seen) = evidence else {
+        return boundary.status.as_ref().map(|status| status.limits.clone()).unwrap_or_default();
     };
-    seen.limits.iter().map(limit).collect()
+    let limits = seen.findings.limits().map(|(name, limit)| api::Limit {
+        name,
+        detail: shorten(&limit.message, api::conditions::MAX_MESSAGE),
+        accepted: acceptance::is_accepted(&boundary.spec, name, *now),
+    });
+    limits.collect()
 }
 
 fn next_status(
     observed: &BoundarySnapshot<'_>,
     evaluation: &fencedlock_rules::boundary::BoundaryEvaluation,
-    limits: Vec<api::Limit>,
 ) -> WriteBoundaryStatus {
     let BoundarySnapshot { boundary, evidence, last, now, .. } = observed;
     let before = boundary.status.clone().unwrap_or_default();
     let generation = boundary.metadata.generation;
-    let mut notes: Vec<_> = orphans::note(&observed.orphans, boundary.spec.type_).into_iter().collect();
-    notes.extend(last.iter().flat_map(|last| last.examination.notes.clone()));
     let facts = fencedlock_rules::conditions::BoundaryFacts {
         type_: boundary.spec.type_,
         judged: evaluation,
@@ -264,7 +233,7 @@ fn next_status(
         observes: boundary.spec.observes(),
         is_conditional: boundary.spec.is_conditional(),
         lock: &observed.lock_state,
-        notes: &notes,
+
         accepted: accepted(boundary, *now).map(|(accepted, term, _)| (accepted, term)),
         reconciled: observed.reconciled.as_ref(),
         generation,
@@ -290,7 +259,7 @@ fn next_status(
         fence,
         keys: observed.keys,
         observed: observed.would_refuse.clone(),
-        limits,
+        limits: limits(observed),
         coverage: observed.coverage.clone().or_else(|| before.coverage.clone()),
         proof: observed.proof.clone(),
         drill: observed.drill.clone(),
@@ -330,7 +299,7 @@ fn newly_refused(observed: &BoundarySnapshot<'_>) -> u64 {
     // The counter jumps ahead on a promoted standby, so a new server sets a new baseline.
     let proven_on = before.proof.as_ref().map(|proof| proof.server.as_str());
     let is_same_server =
-        observed.last.as_ref().zip(proven_on).is_none_or(|(last, server)| last.examination.server == server);
+        observed.last.as_ref().zip(proven_on).is_none_or(|(last, server)| last.server == server);
     match (before.guard_counter, observed.counter) {
         _ if !is_same_server => 0,
         (Some(previous), Some(now)) if previous <= now => now - previous,
@@ -371,7 +340,7 @@ fn refused(observed: &BoundarySnapshot<'_>, fence: Option<&Fence>) -> Option<Ref
         last: observed
             .last
             .as_ref()
-            .and_then(|last| last.examination.last_refused.as_deref())
+            .and_then(|last| last.last_refused.as_deref())
             .map(|description| shorten(description, MAX_REFUSAL_DESCRIPTION)),
     })
 }
@@ -418,7 +387,7 @@ fn activated_fence(observed: &BoundarySnapshot<'_>) -> Option<Fence> {
 #[cfg(test)]
 mod tests {
     use fencedlock_core::with_fields;
-    use fencedlock_store::proof::{ClaimForm, Examination, GuardScope, Profile};
+    use fencedlock_store::proof::{ClaimForm, GuardScope, Profile};
     use serde_json::json;
 
     use super::*;
@@ -475,7 +444,7 @@ mod tests {
             evidence: Evidence::Unseen,
             replication: None,
             coverage: None,
-            derived_limits: Vec::new(),
+
             is_activated: false,
             fence: None,
             keys: None,
@@ -486,7 +455,7 @@ mod tests {
             proof: None,
             drill: None,
             last: None,
-            orphans: Vec::new(),
+
             reconciled: None,
             now: Timestamp::UNIX_EPOCH,
         }
@@ -533,7 +502,7 @@ mod tests {
         });
         decide(&BoundarySnapshot {
             fence: Some(Some(at(epoch))),
-            last: counter.map(|refused| Arc::new(found(refused).into())),
+            last: counter.map(|refused| Arc::new(found(refused))),
             counter,
             unreported,
             would_refuse,

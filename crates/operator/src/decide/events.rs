@@ -15,10 +15,10 @@ use fencedlock_core::{
     },
     util::text::shorten,
 };
-use fencedlock_rules::lock::OwnerUnique;
+use fencedlock_rules::{
+    conditions::orphans, evidence::BoundaryEvidence, lock::OwnerUnique, recorded_findings,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-
-use super::orphans::Orphan;
 
 /// Results of a boundary's examination, other than the verdict, that produce Events.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,8 +31,8 @@ pub(crate) struct ExaminationEvents<'a> {
     pub(crate) refused: u64,
     /// A description of the last refused writer, if known.
     pub(crate) last_refused: Option<&'a str>,
-    /// Guards in the same store whose WriteBoundary was deleted.
-    pub(crate) orphans: &'a [Orphan],
+    /// The evidence, if it is that of the latest examination.
+    pub(crate) examined: Option<&'a BoundaryEvidence>,
 }
 
 /// The Events for a boundary, such as a changed verdict, a fence rollback or refused writes.
@@ -41,7 +41,7 @@ pub(crate) fn boundary(
     after: &WriteBoundaryStatus,
     results: &ExaminationEvents<'_>,
 ) -> Vec<EventDraft> {
-    let ExaminationEvents { rolled_back, void, orphans, .. } = *results;
+    let ExaminationEvents { rolled_back, void, examined, .. } = *results;
     let ends_soon = |status| {
         find(status, on_boundary::ACCEPTANCE_LASTS)
             .filter(|c| c.reason == reason::RISK_ACCEPTANCE_EXPIRES_SOON)
@@ -52,11 +52,11 @@ pub(crate) fn boundary(
     events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
     events.extend(ledger(old, new));
     // Each orphan is reported once: when its name first appears in the condition.
-    let names = |conditions, orphan: &Orphan| {
-        find(conditions, on_boundary::GUARD_INSTALLED).is_some_and(|c| c.message.contains(&orphan.name))
-    };
-    let orphans = orphans.iter().filter(|orphan| names(new, orphan) && !names(old, orphan));
-    events.extend(orphans.map(|orphan| warning("OrphanedGuard", &orphan.message)));
+    let has_notes = find(new, on_boundary::GUARD_INSTALLED).is_some_and(|c| c.reason == reason::INSTALLED);
+    let listed = examined.filter(|_| has_notes).into_iter().flat_map(|seen| orphans::listed(&seen.findings));
+    let orphans = listed
+        .filter(|(name, _)| !before.is_some_and(|before| recorded_findings::names_orphan(before, name)));
+    events.extend(orphans.map(|(_, orphan)| warning("OrphanedGuard", &orphan.message)));
     let void = void.filter(|_| after.reason.as_deref() != Some(reason::PROOF_VOID));
     events.extend(void.map(|note| warning("ProofVoid", note)));
     events.extend(rolled_back.map(|note| warning("FenceRolledBack", note)));

@@ -5,15 +5,19 @@
 
 use fencedlock_core::{
     api::{
-        FORGET_STANDBY_ANNOTATION, Fix, FixExt, KeyFences, LimitName, Problem, ProblemExt, ReplicationStatus,
-        RequiredRecovery, Standby, StandbyState, WriteBoundary, conditions::reason,
+        FORGET_STANDBY_ANNOTATION, Fix, FixExt, KeyFences, LimitName, ReplicationStatus, RequiredRecovery,
+        Standby, StandbyState, WriteBoundary, conditions::reason,
     },
     epoch::EpochFloor,
     util::text::{and_more, printable, shorten},
     with_fields,
 };
-use fencedlock_rules::evidence::BoundaryFindings;
-use fencedlock_store::Replication;
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Obstacle, Reason},
+    recorded_findings,
+};
+use fencedlock_store::{Replication, proof::default_limit};
 use kube::ResourceExt;
 
 /// The bounds of `status.replication`.
@@ -168,20 +172,29 @@ pub(crate) fn has_evidence(known: &ReplicationStatus) -> bool {
 }
 
 /// Adds what is remembered to the findings of the last examination.
-pub(crate) fn apply(known: &ReplicationStatus, boundary: &WriteBoundary, findings: &mut BoundaryFindings) {
-    if is_at_risk(known) && !findings.limits.contains(&LimitName::FailoverMayForget) {
-        findings.limits.insert(0, LimitName::FailoverMayForget);
+pub(crate) fn apply(known: &ReplicationStatus, boundary: &WriteBoundary, seen: &mut BoundaryEvidence) {
+    const NAME: LimitName = LimitName::FailoverMayForget;
+    let findings = &mut seen.findings;
+    let fix = |name| Fix::command([command(name, boundary)]);
+    if is_at_risk(known) && !findings.has_limit(NAME) {
+        let recorded = boundary.status.as_ref().filter(|_| !seen.examined).map(recorded_findings::limits);
+        let recorded = recorded.and_then(|limits| limits.first(&Reason::Limit(NAME)).cloned());
+        findings.prepend(recorded.unwrap_or_else(|| default_limit(NAME)));
+    }
+    if let Some(detail) = limit_detail(known, boundary) {
+        findings
+            .replace(Finding::limit(NAME, detail).with_fix(fix("forget-standby").map(Fix::accepting_risk)));
     }
     // Mode Observe promises nothing, and a recovery cannot finish while the store cannot be examined.
-    let has_other_cause =
-        boundary.spec.observes() || findings.proof.is_none() && findings.inconclusive.is_some();
+    let has_other_cause = boundary.spec.observes() || seen.proof.is_none() && findings.unproven().is_some();
     if let Some(recovery) = known.recovery.as_ref().filter(|_| !has_other_cause) {
         let message = format!(
             "{}, so a former owner may be admitted. Stop the writers, and run: {}",
             recovery.cause,
             command("recover", boundary)
         );
-        findings.set_unproven(reason::RECOVERY_REQUIRED, &message);
+        let reason = Reason::Unproven(Obstacle::named(reason::RECOVERY_REQUIRED));
+        findings.push(Finding::new(reason, message).with_fix(fix("recover")));
     }
 }
 
@@ -195,24 +208,6 @@ pub(crate) fn limit_detail(known: &ReplicationStatus, boundary: &WriteBoundary) 
         and_more(missing.count()),
         command("forget-standby", boundary)
     ))
-}
-
-/// The entries of `status.problems` that have one of the two commands as their fix.
-pub(crate) fn problems(
-    known: &ReplicationStatus,
-    boundary: &WriteBoundary,
-    findings: &BoundaryFindings,
-    is_limit_accepted: bool,
-) -> Vec<Problem> {
-    let fix = |name| Fix::command([command(name, boundary)]);
-    let recovery = findings
-        .required_recovery()
-        .map(|message| Problem::new(reason::RECOVERY_REQUIRED, message).with_fix(fix("recover")));
-    let missing = limit_detail(known, boundary).filter(|_| !is_limit_accepted).map(|message| {
-        Problem::new(&LimitName::FailoverMayForget.to_string(), message)
-            .with_fix(fix("forget-standby").map(Fix::accepting_risk))
-    });
-    recovery.into_iter().chain(missing).collect()
 }
 
 /// Both names are valid names of Kubernetes objects, so they need no quotes.

@@ -25,11 +25,11 @@ use fencedlock_core::{
 use fencedlock_rules::{
     boundary, conditions,
     conditions::{ActivationState, ExternalOwnership, LockFacts, OwnerFacts, Ownership, health},
-    evidence::LockState,
+    evidence::{Evidence, LockState},
     fenced,
     fenced::{BoundaryFencing, Fencing},
     lock::{BoundaryLookup, OwnerUnique, PresentBoundary, RequiredBoundary},
-    owner,
+    owner, recorded_findings,
 };
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
@@ -673,17 +673,21 @@ fn evaluate_boundary(
             let spec = &object.spec;
             let is_taken = observed.lock.spec.is_taken_at(spec);
             let lock = if is_taken { &LockState::Taken } else { lock };
+            let status = object.status.as_ref();
+            let mut evidence = evidence.clone();
+            if let Evidence::Seen(seen) = &mut evidence {
+                seen.findings = recorded_findings::with_recorded_details(&seen.findings, status);
+            }
             let facts = boundary::BoundaryVerdictInput {
                 spec,
                 field_errors,
                 target_shared: None,
                 lock,
-                evidence,
+                evidence: &evidence,
                 now: observed.now,
             };
-            let status = object.status.as_ref();
             fencing = Some(fenced::boundary(&facts, &observed.lock.spec, status));
-            let evaluation = boundary::evaluate(&facts, status.map_or(&[], |status| &status.limits));
+            let evaluation = boundary::evaluate(&facts);
             BoundaryLookup::Present(PresentBoundary {
                 type_: spec.type_,
                 judgement: boundary::for_epoch_source(evaluation, &observed.lock.spec, spec, status),

@@ -13,6 +13,7 @@ mod lock;
 mod observed;
 pub(crate) mod observing;
 pub(crate) mod orphans;
+pub(crate) mod problems;
 mod taken;
 mod terms;
 

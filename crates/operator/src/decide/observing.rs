@@ -2,7 +2,7 @@
 
 use fencedlock_core::{api::UnlistedWriters, util::text::shorten, with_fields};
 use fencedlock_rules::conditions::observing::{Logins, ObserveFindings};
-use fencedlock_store::{RefusedLogins, Report, logins::quoted_names};
+use fencedlock_store::{Examination, RefusedLogins, logins::quoted_names};
 
 /// The number of logins in `status.unlistedWriters`.
 const MAX_UNLISTED: usize = 64;
@@ -10,7 +10,7 @@ const MAX_NAME: usize = 128;
 /// The number of logins of each kind in a condition's message.
 const MAX_NAMED: usize = 6;
 
-pub(super) fn findings(report: &Report) -> ObserveFindings {
+pub(super) fn findings(report: &Examination) -> ObserveFindings {
     let names = |names: &[String]| quoted_names(names, MAX_NAMED);
     let describe = |RefusedLogins { workers, administrators, unlisted }: &RefusedLogins| {
         if unlisted.is_empty() {
@@ -23,7 +23,7 @@ pub(super) fn findings(report: &Report) -> ObserveFindings {
 }
 
 /// The value of `status.unlistedWriters`.
-pub(crate) fn unlisted_writers(report: &Report) -> Option<UnlistedWriters> {
+pub(crate) fn unlisted_writers(report: &Examination) -> Option<UnlistedWriters> {
     let all = &report.refused_logins.as_ref().filter(|logins| !logins.unlisted.is_empty())?.unlisted;
     Some(with_fields!(UnlistedWriters {
         count: u32::try_from(all.len()).unwrap_or(u32::MAX),

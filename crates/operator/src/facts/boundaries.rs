@@ -33,10 +33,11 @@ pub(crate) async fn cached_boundaries(
     key: &Key,
     lock: &FencedLock,
 ) -> (Vec<BoundaryEntry>, Option<String>) {
-    let unread = wait_until_started(&shard.watches.boundaries).await.err().map(|unread| unread.message());
+    let unread =
+        wait_until_started(&shard.caches.watches.boundaries).await.err().map(|unread| unread.message());
     let unlisted =
-        shard.boundaries_by_lock.members(key).into_iter().map(|boundary| boundary.name().to_owned());
-    let found = |name: &str| shard.boundaries.get(&key.sibling(name));
+        shard.caches.boundaries_by_lock.members(key).into_iter().map(|boundary| boundary.name().to_owned());
+    let found = |name: &str| shard.caches.boundaries.get(&key.sibling(name));
     let lookup = |name: &str| {
         found(name).map_or(BoundaryEntryState::Missing, |boundary| state(shard, key.name(), boundary))
     };
@@ -48,10 +49,10 @@ pub(crate) async fn cached_boundaries(
 
 /// The name of the ServiceAccount that one of the lock's boundaries fences.
 pub(super) async fn fenced_account(shard: &Shard, lock: &Key) -> Option<String> {
-    wait_until_started(&shard.watches.boundaries).await.ok()?;
+    wait_until_started(&shard.caches.watches.boundaries).await.ok()?;
     let key = BoundaryType::all_with(|kind| kind.fences_account)
         .find_map(|type_| shard.boundary_of_type(lock, type_))?;
-    shard.boundaries.get(&key)?.object.ok()?.spec.fenced_account().map(str::to_owned)
+    shard.caches.boundaries.get(&key)?.object.ok()?.spec.fenced_account().map(str::to_owned)
 }
 
 /// The lock's boundaries: those in its spec, then the others that refer to it.
@@ -82,7 +83,7 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
         let list = api.list(&ListParams::default()).await.map_err(Arc::new)?;
         Ok(Arc::new(list.items.into_iter().map(|boundary| (boundary.name_any(), boundary)).collect()))
     };
-    match shard.boundary_lists.get_fresh(namespace.to_owned(), Box::pin(list)).await {
+    match shard.caches.boundary_lists.get_fresh(namespace.to_owned(), Box::pin(list)).await {
         Ok(found) => {
             let refers = |boundary: &Parsed<WriteBoundary>| boundary.lock() == Some(name);
             let referring =
@@ -119,7 +120,11 @@ fn state(shard: &Shard, lock: &str, found: Parsed<WriteBoundary>) -> BoundaryEnt
         Ok(boundary) => {
             let has_backend = shard.backends.reader(&boundary).is_some();
             BoundaryEntryState::Present {
-                field_errors: schema_errors::errors(&shard.boundaries, &key_of(&boundary), &boundary.spec),
+                field_errors: schema_errors::errors(
+                    &shard.caches.boundaries,
+                    &key_of(&boundary),
+                    &boundary.spec,
+                ),
                 evidence: evidence_for_lock(shard, &boundary),
                 object: Arc::new(boundary),
                 has_backend,
@@ -132,11 +137,11 @@ fn state(shard: &Shard, lock: &str, found: Parsed<WriteBoundary>) -> BoundaryEnt
 /// contains one, because another replica may have withdrawn it.
 fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
     let mut evidence = evidence(shard, boundary, Timestamp::now());
-    if let Evidence::Seen(findings) = &mut evidence
+    if let Evidence::Seen(seen) = &mut evidence
         && boundary.spec.declares(|kind| kind.needs_published_proof)
         && !has_published_proof(boundary)
     {
-        findings.proof = None;
+        seen.proof = None;
     }
     evidence
 }
@@ -144,16 +149,18 @@ fn evidence_for_lock(shard: &Shard, boundary: &WriteBoundary) -> Evidence {
 /// The evidence from the boundary's examinations, its coverage check, and what is remembered about its standbys.
 pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) -> Evidence {
     let Some(backend) = shard.backends.reader(boundary) else { return Evidence::NotImplemented };
-    let mut findings = shard.proofs.evidence(boundary, now);
-    shard.coverage.apply(boundary, &mut findings);
+    let mut seen = shard.jobs.proofs.evidence(boundary, now);
+    shard.jobs.coverage.apply(boundary, &mut seen);
     if let Some(account) = service_account::gather(shard, boundary) {
-        account.apply(&mut findings);
+        account.apply(&mut seen);
     }
     // After the findings, so that no proof is newer than the readings.
-    if let Some(known) = shard.failovers.update(&key_of(boundary), |since| backend.replication_after(since)) {
-        failover::apply(&known, boundary, &mut findings);
+    if let Some(known) =
+        shard.caches.failovers.update(&key_of(boundary), |since| backend.replication_after(since))
+    {
+        failover::apply(&known, boundary, &mut seen);
     }
-    Evidence::Seen(Box::new(findings))
+    Evidence::Seen(Box::new(seen))
 }
 
 /// The activation state of the recorded owner, by boundary name.
@@ -164,7 +171,7 @@ pub(super) fn activation_states(
 ) -> BTreeMap<String, ActivationState> {
     let known = |entry: &BoundaryEntry| {
         let BoundaryEntryState::Present { object, .. } = &entry.state else { return None };
-        let progress = shard.activations.peek(&key_of(&**object), &activation_id(owner, object))?;
+        let progress = shard.jobs.activations.peek(&key_of(&**object), &activation_id(owner, object))?;
         Some((entry.name.clone(), activation_state(progress)))
     };
     boundaries.iter().filter_map(known).collect()

@@ -1,12 +1,17 @@
 //! Gathers the inputs to a decision about one write boundary.
 
-use fencedlock_core::api::{FencedLock, LimitName, WriteBoundary, conditions::ConditionDraft};
-use fencedlock_rules::{conditions::health::StoreHealth, evidence::LockState, schema::FieldError};
+use fencedlock_core::api::{FencedLock, WriteBoundary, conditions::ConditionDraft};
+use fencedlock_rules::{
+    conditions::health::StoreHealth,
+    evidence::{Evidence, LockState},
+    finding::Reason,
+    schema::FieldError,
+};
 use fencedlock_store::{Activation, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
-    decide::{boundary::BoundarySnapshot, failover},
+    decide::boundary::BoundarySnapshot,
     facts::{boundaries::evidence, orphans, service_account},
     objects::key::Key,
     shard::{Shard, activation_id},
@@ -15,7 +20,7 @@ use crate::{
 
 /// Whether this process has activated the boundary's current generation for `owner`.
 pub(crate) fn is_activated(shard: &Shard, key: &Key, boundary: &WriteBoundary, owner: &Owner) -> bool {
-    let progress = shard.activations.peek(key, &activation_id(owner, boundary));
+    let progress = shard.jobs.activations.peek(key, &activation_id(owner, boundary));
     matches!(progress, Some(Progress::Done(Activation::Activated | Activation::Unchanged)))
 }
 
@@ -31,20 +36,20 @@ pub(crate) fn gather<'a>(
 ) -> BoundarySnapshot<'a> {
     let now = Timestamp::now();
     let owner = lock.and_then(|lock| fence::owner(lock.status.as_ref()?));
-    let last = shard.proofs.last(boundary);
+    let last = shard.jobs.proofs.last(boundary);
     // An examination that ended early may have skipped this check.
     let can_terminate = last.as_ref().and_then(|last| {
-        last.cannot_terminate
-            .clone()
-            .map(Err)
-            .or_else(|| last.examination.unfinished.is_none().then_some(Ok(())))
+        let obstacle =
+            last.findings.first(&Reason::CannotTerminate).map(|finding| Err(finding.message.clone()));
+        obstacle.or_else(|| last.findings.unfinished().is_none().then_some(Ok(())))
     });
-    let orphans = orphans::among(shard, &shard.proofs.guards_seen_by(boundary), boundary.spec.type_);
+    let orphans = orphans::among(shard, &shard.jobs.proofs.guards_seen_by(boundary), boundary.spec.type_);
     let account = service_account::gather(shard, boundary);
-    let evidence = evidence(shard, boundary, now);
-    let replication = shard.failovers.get(key);
-    let missing_standby = replication.as_ref().and_then(|known| failover::limit_detail(known, boundary));
-    let missing_standby = missing_standby.map(|detail| (LimitName::FailoverMayForget, detail));
+    let mut evidence = evidence(shard, boundary, now);
+    if let Evidence::Seen(seen) = &mut evidence {
+        seen.findings.extend(orphans);
+    }
+    let replication = shard.caches.failovers.get(key);
     BoundarySnapshot {
         boundary,
         lock,
@@ -53,25 +58,19 @@ pub(crate) fn gather<'a>(
         evidence,
         replication,
         is_activated: owner.is_some_and(|owner| is_activated(shard, key, boundary, &owner)),
-        fence: shard.proofs.fence(key),
-        keys: shard.proofs.keys(boundary),
-        counter: shard.proofs.counter(boundary),
-        health: StoreHealth { answers: shard.boundary_watches.answers(key), can_terminate },
-        unreported: shard.proofs.unreported(key),
-        would_refuse: shard.proofs.observed(boundary),
-        proof: shard.proofs.proof(boundary, now),
-        drill: shard.proofs.drill(boundary),
+        fence: shard.jobs.proofs.fence(key),
+        keys: shard.jobs.proofs.keys(boundary),
+        counter: shard.jobs.proofs.counter(boundary),
+        health: StoreHealth { answers: shard.jobs.boundary_watches.answers(key), can_terminate },
+        unreported: shard.jobs.proofs.unreported(key),
+        would_refuse: shard.jobs.proofs.observed(boundary),
+        proof: shard.jobs.proofs.proof(boundary, now),
+        drill: shard.jobs.proofs.drill(boundary),
         coverage: account
             .as_ref()
             .map(|account| account.coverage.clone())
-            .or_else(|| shard.coverage.get(boundary)),
-        derived_limits: account
-            .into_iter()
-            .flat_map(|account| account.limits)
-            .chain(missing_standby)
-            .collect(),
+            .or_else(|| shard.jobs.coverage.get(boundary)),
         last,
-        orphans,
         reconciled,
         now,
     }

@@ -48,7 +48,7 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEnt
     });
     let boundaries: ReadableBoundaries = present.collect();
     let is_expired = |(_, object, _): &(String, Arc<WriteBoundary>, Arc<dyn Backend>)| {
-        let read = shard.fence_reads.peek(&key_of(&**object), &spec_version(object));
+        let read = shard.jobs.fence_reads.peek(&key_of(&**object), &spec_version(object));
         matches!(read, Some(Progress::Done((at, _))) if at.elapsed() > max_read_age(shard))
     };
     if boundaries.iter().any(is_expired) {
@@ -56,7 +56,12 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEnt
     }
     for (_, object, backend) in &boundaries {
         let work = || observe(shard, Arc::clone(backend));
-        shard.fence_reads.get_or_start(&key_of(&**object), &spec_version(object), work, waker(shard, lock));
+        shard.jobs.fence_reads.get_or_start(
+            &key_of(&**object),
+            &spec_version(object),
+            work,
+            waker(shard, lock),
+        );
     }
     boundaries
 }
@@ -65,14 +70,14 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEnt
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
     let boundaries = start_reads(shard, &key_of(&*observed.lock), &observed.boundaries);
     let keys: Vec<_> = boundaries.iter().map(|(_, object, _)| key_of(&**object)).collect();
-    shard.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
-    if keys.iter().any(|key| shard.fence_reads.is_running(key)) {
+    shard.jobs.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
+    if keys.iter().any(|key| shard.jobs.fence_reads.is_running(key)) {
         let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
-        shard.lock_queue.while_idle(shard.fence_reads.wait_until_idle(&keys, remaining)).await;
+        shard.lock_queue.while_idle(shard.jobs.fence_reads.wait_until_idle(&keys, remaining)).await;
     }
     let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
-        let observation = match shard.fence_reads.peek(&key_of(&*object), &spec_version(&object)) {
+        let observation = match shard.jobs.fence_reads.peek(&key_of(&*object), &spec_version(&object)) {
             Some(Progress::Done((_, observation))) => observation,
             Some(Progress::Failed(failure, _)) => {
                 let unread =
@@ -92,7 +97,7 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
             && !owner.as_ref().is_some_and(is_ahead)
         {
             // The fence is no longer ahead of the owner, so retry the activation.
-            shard.activations.forget(&key_of(&*object));
+            shard.jobs.activations.forget(&key_of(&*object));
         }
         observed.fences.extend(fence.filter(|_| observation.trusted));
     }
@@ -103,7 +108,7 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
 pub(crate) fn forget_fences(shard: &Shard, entries: &[BoundaryEntry]) {
     for entry in entries {
         if let BoundaryEntryState::Present { object, .. } = &entry.state {
-            shard.fence_reads.forget(&key_of(&**object));
+            shard.jobs.fence_reads.forget(&key_of(&**object));
         }
     }
 }

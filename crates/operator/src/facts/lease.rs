@@ -25,7 +25,7 @@ use crate::{
 /// Whether the cached Lease names another holder than the lock's grant.
 pub(crate) fn is_taken_over(shard: &Shard, key: &Key, lock: &FencedLock) -> bool {
     let grant = lock.status.as_ref().and_then(|status| status.grant.as_ref());
-    let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.leases.followed_by(key)) else {
+    let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.caches.leases.followed_by(key)) else {
         return false;
     };
     matches!(lease.holder, Ok(Some(holder)) if holder != grant.holder)
@@ -36,7 +36,7 @@ pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Tim
     let LeaseRead::Found(lease) = &observed.lease else { return None };
     let lock = &*observed.lock;
     let key = key_of(lock).sibling(&lock.spec.coordinator.lease.as_ref()?.name);
-    shard.renewals.last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
+    shard.caches.renewals.last_of(&key, lock.status.as_ref()?.grant.as_ref()?, lease)
 }
 
 pub(super) async fn read_lease(
@@ -57,19 +57,22 @@ pub(super) async fn read_lease(
     let object = key.sibling(&lease.name);
     // Subscribe before reading, so that no change in between is lost.
     shard.follow_lease(key, Some(&object));
-    match wait_until_started(&shard.watches.leases).await {
+    match wait_until_started(&shard.caches.watches.leases).await {
         Ok(()) => {}
         Err(WatchError::Refused(permission)) => return Ok(LeaseRead::Forbidden(permission)),
         Err(WatchError::Failing(cause)) => return Ok(LeaseRead::Unreadable(cause)),
     }
     if lock.status.as_ref().is_some_and(|status| is_false(&status.conditions, on_lock::LEASE_RENEWED)) {
-        shard.leases.wake_at_renewal(&object);
+        shard.caches.leases.wake_at_renewal(&object);
     }
     let recorded = lock.status.as_ref().and_then(FencedLockStatus::recorded);
     let baseline =
         |lease: &LeaseView| recorded.map_or_else(|| lease.clone(), |recorded| recorded.baseline(lease));
-    let cached =
-        if freshness == Freshness::Cached { shard.leases.cached(key, &object, baseline) } else { None };
+    let cached = if freshness == Freshness::Cached {
+        shard.caches.leases.cached(key, &object, baseline)
+    } else {
+        None
+    };
     let read = if let Some(lookup) = cached {
         lookup
     } else {
@@ -93,7 +96,7 @@ async fn get_lease(
 ) -> Result<Result<Lookup<LeaseView>, LeaseRead>, Error> {
     let (namespace, name) = object.parts();
     let request = ApiRequest { verb: "get", resource: "leases.coordination.k8s.io", namespace, name };
-    let event_count = shard.leases.begin_read(object);
+    let event_count = shard.caches.leases.begin_read(object);
     let read = match Api::<LenientLease>::namespaced(shard.client.clone(), namespace).get(name).await {
         Ok(lease) => Some(LeaseView::from(Lease::from(lease))),
         Err(error) if is_not_found(&error) => None,
@@ -106,6 +109,6 @@ async fn get_lease(
         }
     };
     let read = to_lookup(read);
-    shard.lock_queue.push_all(&shard.leases.read(lock, object, event_count, &read, baseline));
+    shard.lock_queue.push_all(&shard.caches.leases.read(lock, object, event_count, &read, baseline));
     Ok(Ok(read))
 }

@@ -12,10 +12,9 @@ use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
 use crate::{
     objects::key::{Key, key_of},
     shard::Shard,
-    state::ledgers::LedgerRequest,
 };
 
-/// The new `Reconciled` condition (`None` keeps the existing one) and the requeue delay.
+/// The new `Reconciled` condition (`None` keeps the existing one) and the time until the next read.
 pub(crate) type LedgerResult = (Option<ConditionDraft>, Duration);
 
 /// Evaluates a boundary's ledger. Returns `None` if it declares none.
@@ -23,19 +22,12 @@ pub(crate) fn evaluate(shard: &Shard, key: &Key, boundary: &WriteBoundary) -> Op
     let Some(ledger) = boundary.spec.ledger() else {
         // Only an external receiver can have had a ledger.
         if !boundary.spec.type_.kind().can_refuse {
-            shard.ledgers.forget(key);
+            shard.jobs.ledgers.forget(key);
         }
         return None;
     };
     let guards = guards(shard, key, boundary, ledger);
-    let reading = LedgerRequest {
-        guards: &guards,
-        count: shard.backends.count_ledger(boundary),
-        timeout: shard.settings.proof_timeout,
-    };
-    let queue = shard.boundary_queue.clone();
-    let boundary_key = key.clone();
-    let (state, wait) = shard.ledgers.drive(boundary, reading, move || queue.push(&boundary_key));
+    let (state, wait) = shard.jobs.ledgers.collect(boundary, &guards, shard.settings.proof_timeout);
     let recorded =
         boundary.status.as_ref().and_then(|status| find(&status.conditions, on_boundary::RECONCILED));
     let is_current = recorded.is_some_and(|c| {
@@ -53,9 +45,9 @@ pub(crate) fn evaluate(shard: &Shard, key: &Key, boundary: &WriteBoundary) -> Op
 /// mode Observe. A proof is enough, because only an enforcing guard can be proven.
 fn guards(shard: &Shard, key: &Key, boundary: &WriteBoundary, ledger: &Ledger) -> Vec<String> {
     let lock = &boundary.spec.lock_ref.name;
-    let siblings = shard.boundaries_by_lock.members(&key.sibling(lock));
+    let siblings = shard.caches.boundaries_by_lock.members(&key.sibling(lock));
     let trigger_of = |sibling: &Key| {
-        let object = shard.boundaries.get(sibling)?;
+        let object = shard.caches.boundaries.get(sibling)?;
         let sibling = object.object.as_ref().ok()?;
         let WriteBoundary { metadata, spec, status } = sibling;
         let installed =

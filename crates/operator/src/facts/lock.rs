@@ -41,7 +41,11 @@ pub(crate) async fn gather(
     let before = lock.status.clone().unwrap_or_default();
     let reservation = async {
         // Only minting needs the reservation, and minting always uses uncached reads.
-        if freshness == Freshness::Cached { Ok(Ok(None)) } else { shard.reservations.read(&key).await }
+        if freshness == Freshness::Cached {
+            Ok(Ok(None))
+        } else {
+            shard.writers.reservations.read(&key).await
+        }
     };
     let (lease, reservation) = futures::join!(read_lease(shard, &key, &lock, freshness), reservation);
     let lease = lease?;
@@ -54,7 +58,7 @@ pub(crate) async fn gather(
     let activations =
         owner(&before).map_or_else(BTreeMap::new, |owner| activation_states(shard, &boundaries, &owner));
     Ok(LockSnapshot {
-        field_errors: schema_errors::errors(&shard.locks, &key, &lock.spec),
+        field_errors: schema_errors::errors(&shard.caches.locks, &key, &lock.spec),
         older: older_lock(shard, &key, &lock),
         remembered: shard.track_highest_epoch(&lock),
         now: Timestamp::now(),
@@ -79,12 +83,13 @@ pub(crate) async fn gather(
 pub(crate) fn older_lock(shard: &Shard, key: &Key, lock: &FencedLock) -> Option<String> {
     let lease = key.sibling(&lock.spec.coordinator.lease.as_ref()?.name);
     let age = |lock: &FencedLock| (lock.creation_timestamp().map(|t| t.0), lock.name_any());
-    let others = shard.leases.followers(&lease).into_iter().filter(|other| other != key);
+    let others = shard.caches.leases.followers(&lease).into_iter().filter(|other| other != key);
     // A reconcile of a stale copy may have subscribed a lock to a Lease that it no longer uses.
     let uses_lease = |other: &FencedLock| {
         other.spec.coordinator.lease.as_ref().is_some_and(|coordinator| coordinator.name == lease.name())
     };
-    let others = others
-        .filter_map(|other| shard.locks.get(&other)?.object.ok().filter(uses_lease).map(|other| age(&other)));
+    let others = others.filter_map(|other| {
+        shard.caches.locks.get(&other)?.object.ok().filter(uses_lease).map(|other| age(&other))
+    });
     others.min().filter(|oldest| *oldest < age(lock)).map(|(_, name)| name)
 }

@@ -4,11 +4,11 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use fencedlock_core::api::BoundaryType;
-use fencedlock_rules::installation::record::Missing;
+use fencedlock_rules::{finding::Finding, installation::record::Missing};
 use fencedlock_store::proof::OtherGuard;
 
 use crate::{
-    decide::orphans::{Orphan, key, orphan},
+    decide::orphans::{key, orphan},
     objects::key::Key,
     shard::Shard,
     state::{
@@ -20,17 +20,18 @@ use crate::{
 /// Whether the guard's WriteBoundary is known not to exist. That requires its namespace to be watched and
 /// fully listed.
 fn is_orphan(shard: &Shard, guard: &OtherGuard) -> bool {
-    let is_listed = *shard.watches.boundaries.borrow() == WatchState::Running && shard.boundaries.is_listed();
+    let is_listed = *shard.caches.watches.boundaries.borrow() == WatchState::Running
+        && shard.caches.boundaries.is_listed();
     key(guard).is_some_and(|key| {
         is_listed
             && shard.watches_namespace(key.namespace())
-            && !shard.boundaries.contains(&key)
-            && !shard.record.is_opened(&key)
+            && !shard.caches.boundaries.contains(&key)
+            && !shard.writers.record.is_opened(&key)
     })
 }
 
 /// The orphans among `guards`, which were found while examining a boundary of type `type_`.
-pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryType) -> Vec<Orphan> {
+pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryType) -> Vec<Finding> {
     guards.iter().filter(|guard| is_orphan(shard, guard)).filter_map(|guard| orphan(guard, type_)).collect()
 }
 
@@ -38,7 +39,7 @@ pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryTy
 pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<Key> {
     let mut orphans: BTreeSet<_> = recorded(shards).into_iter().map(|(id, _)| id.boundary).collect();
     for shard in shards {
-        let seen = shard.proofs.other_guards();
+        let seen = shard.jobs.proofs.other_guards();
         orphans.extend(seen.iter().filter(|guard| is_orphan(shard, guard)).filter_map(|guard| key(guard)));
     }
     orphans
@@ -46,7 +47,8 @@ pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<Key> {
 
 /// The recorded guards that lack their boundary or lock. Only the leader has a current record.
 pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
-    let Some(record) = shards.first().filter(|shard| shard.is_leading()).map(|shard| &shard.record) else {
+    let Some(record) = shards.first().filter(|shard| shard.is_leading()).map(|shard| &shard.writers.record)
+    else {
         return Vec::new();
     };
     let deleted = record.deleted_namespaces.lock().clone();
@@ -54,13 +56,14 @@ pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
         let Some(shard) = watching(shards, id.boundary.namespace()) else {
             return deleted.contains(id.boundary.namespace()).then_some((id, Missing::Boundary));
         };
-        if !shard.boundaries.is_listed() || !shard.locks.is_listed() {
+        if !shard.caches.boundaries.is_listed() || !shard.caches.locks.is_listed() {
             None
         } else if shard
+            .caches
             .boundaries
             .matches(&id.boundary, |cached| cached.type_.is_none_or(|type_| type_ == id.type_))
         {
-            (!shard.locks.contains(&lock)).then_some((id, Missing::Lock))
+            (!shard.caches.locks.contains(&lock)).then_some((id, Missing::Lock))
         } else {
             Some((id, Missing::Boundary))
         }
@@ -82,6 +85,7 @@ pub(crate) fn unwatched_namespaces(shards: &[Arc<Shard>], record: &GuardRecord) 
 /// The shard that watches a namespace. A shard for one namespace loses its permissions when that is deleted.
 fn watching<'a>(shards: &'a [Arc<Shard>], namespace: &str) -> Option<&'a Arc<Shard>> {
     shards.iter().find(|shard| shard.watches_namespace(namespace)).filter(|shard| {
-        shard.namespace.is_none() || !matches!(*shard.watches.boundaries.borrow(), WatchState::Unavailable(_))
+        shard.namespace.is_none()
+            || !matches!(*shard.caches.watches.boundaries.borrow(), WatchState::Unavailable(_))
     })
 }

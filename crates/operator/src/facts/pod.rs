@@ -45,21 +45,24 @@ pub(super) async fn read_pod(
         None => None,
     };
     let Some(name) = resolved.as_deref().or_else(|| holder?.pod_name()) else {
-        shard.pods.follow(key, None);
+        shard.caches.pods.follow(key, None);
         return Ok(PodRead::NotSought);
     };
     let object = Key::new(namespace, name);
     let watched = shard.watches_namespace(namespace);
-    shard.pods.follow(key, watched.then_some(&object));
+    shard.caches.pods.follow(key, watched.then_some(&object));
     if watched {
-        match wait_until_started(&shard.watches.pods).await {
+        match wait_until_started(&shard.caches.watches.pods).await {
             Ok(()) => {}
             Err(WatchError::Refused(permission)) => return Ok(PodRead::Forbidden(permission)),
             Err(WatchError::Failing(cause)) => return Ok(PodRead::Unreadable(cause)),
         }
     }
-    let cached =
-        if freshness == Freshness::Cached { shard.pods.cached(key, &object, Clone::clone) } else { None };
+    let cached = if freshness == Freshness::Cached {
+        shard.caches.pods.cached(key, &object, Clone::clone)
+    } else {
+        None
+    };
     match cached {
         Some(Lookup::Missing) if watched => return Ok(PodRead::Missing),
         Some(Lookup::Found(CachedPod { view: Some(view), .. })) if watched => {
@@ -68,7 +71,7 @@ pub(super) async fn read_pod(
         _ => {}
     }
     let request = ApiRequest { verb: "get", resource: "pods", namespace, name };
-    let event_count = shard.pods.begin_read(&object);
+    let event_count = shard.caches.pods.begin_read(&object);
     let pod = match Api::<Pod>::namespaced(shard.client.clone(), namespace).get(name).await {
         Ok(pod) => Some(pod),
         Err(error) if is_not_found(&error) => None,
@@ -85,7 +88,7 @@ pub(super) async fn read_pod(
         resource_version: pod.resource_version().unwrap_or_default(),
         view: Some(PodView::from(pod)),
     }));
-    shard.lock_queue.push_all(&shard.pods.read(key, &object, event_count, &read, Clone::clone));
+    shard.lock_queue.push_all(&shard.caches.pods.read(key, &object, event_count, &read, Clone::clone));
     Ok(match read {
         Lookup::Found(CachedPod { view: Some(view), .. }) => PodRead::Found(view),
         _ => PodRead::Missing,
@@ -104,7 +107,7 @@ async fn resolve_holder(
     let recorded = grant
         .filter(|grant| grant.holder == *holder)
         .and_then(|grant| Some((grant.term.pod_uid.as_deref()?, grant.since.0)));
-    let deleted = match shard.pods.followed_by(&key_of(lock)) {
+    let deleted = match shard.caches.pods.followed_by(&key_of(lock)) {
         Some((key, Lookup::Found(pod))) if recorded.is_some_and(|(uid, _)| uid == pod.uid) => {
             return Ok(Some(key.name().to_owned()));
         }

@@ -5,7 +5,9 @@ use fencedlock_core::api::{
     BoundaryType, Coverage, LimitName, WriteBoundary, WriteBoundaryStatus,
     kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
 };
-use fencedlock_rules::{evidence::BoundaryFindings, service_account, service_account::DELEGATED_EFFECTS};
+use fencedlock_rules::{
+    evidence::BoundaryEvidence, finding::Finding, service_account, service_account::DELEGATED_EFFECTS,
+};
 
 use crate::{objects::key::key_of, shard::Shard};
 
@@ -17,12 +19,13 @@ pub(crate) struct AccountFacts {
 
 impl AccountFacts {
     /// Brings the limits of an examination or a recorded status up to date.
-    pub(super) fn apply(&self, findings: &mut BoundaryFindings) {
-        let derived: Vec<_> = self.limits.iter().map(|(limit, _)| *limit).collect();
-        findings
-            .limits
-            .retain(|limit| *limit != LimitName::ExternalEffectsNotFenced && !derived.contains(limit));
-        findings.limits.extend(derived);
+    pub(super) fn apply(&self, seen: &mut BoundaryEvidence) {
+        let is_derived = |name| {
+            name == LimitName::ExternalEffectsNotFenced || self.limits.iter().any(|(limit, _)| *limit == name)
+        };
+        seen.findings.retain(|finding| !finding.limit_name().is_some_and(is_derived));
+        seen.findings
+            .extend(self.limits.iter().map(|(name, detail)| Finding::limit_with_remedy(*name, detail)));
     }
 }
 
@@ -30,10 +33,10 @@ impl AccountFacts {
 pub(crate) fn gather(shard: &Shard, boundary: &WriteBoundary) -> Option<AccountFacts> {
     boundary.spec.fenced_account()?;
     let lock = key_of(boundary).sibling(&boundary.spec.lock_ref.name);
-    let lease = shard.locks.get(&lock).and_then(|lock| lock.object.ok()?.spec.coordinator.lease);
+    let lease = shard.caches.locks.get(&lock).and_then(|lock| lock.object.ok()?.spec.coordinator.lease);
     let pod_namespace = lease.as_ref().and_then(|lease| lease.pod_namespace.as_deref());
 
-    let images = shard.proofs.last(boundary).map(|last| last.images.clone()).unwrap_or_default();
+    let images = shard.jobs.proofs.last(boundary).map(|last| last.images.clone()).unwrap_or_default();
     let lease_name = lease.as_ref().map(|lease| lease.name.as_str());
     let mut effects = external_effects(&images, lease_name);
     // Before the first examination, and while the account has no pods, the recorded result still applies.

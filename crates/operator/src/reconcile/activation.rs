@@ -31,14 +31,16 @@ pub(crate) fn retry_after(
         let key = key_of(&**object);
         let activation =
             owner_at(observed, &decision.status, entry).filter(|_| decision.activate.contains(&entry.name));
-        let activation = activation
-            .and_then(|owner| shard.activations.peek(&key, &activation_id(&owner, object))?.retry_after());
+        let activation = activation.and_then(|owner| {
+            shard.jobs.activations.peek(&key, &activation_id(&owner, object))?.retry_after()
+        });
         let has_failed = observed
             .unreadable_fences
             .get(&entry.name)
             .is_some_and(|unread| *unread != UnreadFence::UnderWay);
         let is_wanted = has_failed && matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. });
         let read = shard
+            .jobs
             .fence_reads
             .peek(&key, &spec_version(object))
             .filter(|_| is_wanted)
@@ -63,8 +65,8 @@ fn is_abandoned(shard: &Arc<Shard>, boundary: Key, lock: Key) -> impl FnOnce() -
     let shard = Arc::downgrade(shard);
     move || {
         shard.upgrade().is_some_and(|shard| {
-            shard.record.is_opened(&boundary)
-                && !(shard.boundaries.contains(&boundary) && shard.locks.contains(&lock))
+            shard.writers.record.is_opened(&boundary)
+                && !(shard.caches.boundaries.contains(&boundary) && shard.caches.locks.contains(&lock))
         })
     }
 }
@@ -77,17 +79,17 @@ pub(crate) fn activate(
     owner: &Owner,
 ) -> Option<Progress<fencedlock_store::Activation>> {
     let key = key_of(boundary);
-    let additions = shard.boundaries.get(&key).map(|cached| cached.additions.spec).unwrap_or_default();
+    let additions = shard.caches.boundaries.get(&key).map(|cached| cached.additions.spec).unwrap_or_default();
     let backend = shard.backends.backend(boundary, &additions, None)?;
     let timeout = shard.settings.backend_timeout;
     let job_id = activation_id(owner, boundary);
     let owner = owner.clone();
     let metrics = Arc::clone(&shard.metrics);
-    let proofs = Arc::clone(&shard.proofs);
+    let proofs = Arc::clone(&shard.jobs.proofs);
     let deletions = Arc::clone(&shard.deletions);
     let boundary_key = key.clone();
     let is_withdrawal_stored = !reports_proof(lock, boundary);
-    let gate = shard.cleanups.gate(&key);
+    let gate = shard.jobs.cleanups.gate(&key);
     let is_abandoned = is_abandoned(shard, key.clone(), key_of(lock));
     let work = move || async move {
         let _shared = gate.read().await;
@@ -144,5 +146,5 @@ pub(crate) fn activate(
         wake_lock();
         queue.push(&key);
     };
-    Some(shard.activations.get_or_start(&key_of(boundary), &job_id, work, wake))
+    Some(shard.jobs.activations.get_or_start(&key_of(boundary), &job_id, work, wake))
 }

@@ -52,7 +52,12 @@ pub(crate) fn boundary_deleted(shard: &Arc<Shard>, boundary: Parsed<WriteBoundar
 
 /// Handles a lock's deletion, for each of its boundaries.
 pub(crate) fn lock_deleted(shard: &Arc<Shard>, lock: &Key) {
-    for boundary in shard.boundaries_by_lock.members(lock).iter().filter_map(|key| shard.boundaries.get(key))
+    for boundary in shard
+        .caches
+        .boundaries_by_lock
+        .members(lock)
+        .iter()
+        .filter_map(|key| shard.caches.boundaries.get(key))
     {
         start(shard, boundary, Missing::Lock);
     }
@@ -66,18 +71,19 @@ fn start(shard: &Arc<Shard>, boundary: Parsed<WriteBoundary>, deleted: Missing) 
     let Some(boundary) = extended(boundary) else { return };
     let (id, spec) = (EntryId::of(&boundary.object), &boundary.object.spec);
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
-    if !deletion::enforces(spec) && shard.record.contains(&id) != Some(true) {
+    if !deletion::enforces(spec) && shard.writers.record.contains(&id) != Some(true) {
         return;
     }
     let Some(opener) = shard.backends.opener(&boundary.object, &boundary.additions.spec) else { return };
-    let queue = shard.cleanups.queue(format!("{}/{}", id.boundary.namespace(), deletion::store_of(spec)));
+    let queue =
+        shard.jobs.cleanups.queue(format!("{}/{}", id.boundary.namespace(), deletion::store_of(spec)));
     if deletion::opens(&boundary) {
-        shard.record.set_opened(&id.boundary, true);
+        shard.writers.record.set_opened(&id.boundary, true);
     }
-    shard.record.changed.notify_one();
+    shard.writers.record.changed.notify_one();
     let was_leading = shard.is_leading();
     let deletion = Deletion { shard: Arc::clone(shard), id, boundary, deleted, was_leading, queue };
-    shard.cleanups.spawn(deletion.run(opener));
+    shard.jobs.cleanups.spawn(deletion.run(opener));
 }
 
 /// One observed deletion, for one guard.
@@ -96,7 +102,7 @@ impl Deletion {
         if self.deleted == Missing::Lock && !deletion::opens(&self.boundary) {
             // The policy may have been set just before the deletion, and another watch reports that.
             self.pause(REPLACEMENT_TIME).await;
-            let cached = self.shard.boundaries.get(&self.id.boundary).and_then(extended);
+            let cached = self.shard.caches.boundaries.get(&self.id.boundary).and_then(extended);
             let uid = self.boundary.object.metadata.uid.clone();
             let Some(cached) = cached.filter(|cached| cached.object.metadata.uid == uid) else { return };
             self.boundary = cached;
@@ -104,7 +110,7 @@ impl Deletion {
         if deletion::opens(&self.boundary) {
             // Boxed, so that the tasks of guards that stay closed are small.
             let is_opened = self.until_leading().await && Box::pin(self.open(&*opener)).await;
-            self.shard.record.set_opened(&self.id.boundary, is_opened);
+            self.shard.writers.record.set_opened(&self.id.boundary, is_opened);
         }
         drop(opener);
         self.until_removed().await;
@@ -112,7 +118,7 @@ impl Deletion {
 
     /// Sleeps, but only briefly once the operator is stopping.
     async fn pause(&self, delay: Duration) {
-        let _ = tokio::join!(sleep(MIN_DELAY), timeout(delay, self.shard.cleanups.stopping.cancelled()));
+        let _ = tokio::join!(sleep(MIN_DELAY), timeout(delay, self.shard.jobs.cleanups.stopping.cancelled()));
     }
 
     /// Returns whether this replica is responsible. One that has stopped leading goes on, because it has the login.
@@ -120,7 +126,7 @@ impl Deletion {
         let mut is_leader = self.shard.is_leader.clone();
         let elected = async { is_leader.wait_for(|leads| *leads).await.is_ok() };
         self.was_leading
-            || self.shard.cleanups.stopping.run_until_cancelled(timeout(STANDBY_TIME, elected)).await
+            || self.shard.jobs.cleanups.stopping.run_until_cancelled(timeout(STANDBY_TIME, elected)).await
                 == Some(Ok(true))
     }
 
@@ -156,7 +162,7 @@ impl Deletion {
             }
             std::future::pending::<()>().await;
         };
-        self.shard.cleanups.stopping.run_until_cancelled(timeout(REPLACEMENT_TIME, confirm)).await;
+        self.shard.jobs.cleanups.stopping.run_until_cancelled(timeout(REPLACEMENT_TIME, confirm)).await;
         is_confirmed
     }
 
@@ -171,13 +177,13 @@ impl Deletion {
     async fn try_open(&self, opener: &dyn Backend, was_confirmed: bool) -> Result<bool, String> {
         let (shard, key) = (&self.shard, &self.id.boundary);
         let _turn = self.queue.acquire().await;
-        let _alone = shard.cleanups.gate(key).write_owned().await;
+        let _alone = shard.jobs.cleanups.gate(key).write_owned().await;
         let live = match self.confirm().await {
             Ok((Step::Open, live)) => live.boundary,
             Ok((Step::Keep, _)) => return Ok(false),
             Ok((Step::AwaitStatus, _)) => return Err("a status still reports it as proven".to_owned()),
             // Helm deletes the operator's permissions together with its Deployment.
-            Err(_) if was_confirmed && shard.cleanups.stopping.is_cancelled() => None,
+            Err(_) if was_confirmed && shard.jobs.cleanups.stopping.is_cancelled() => None,
             Err(cause) => return Err(cause),
         };
         // A boundary that has outlived its lock may have been edited since.
@@ -193,7 +199,7 @@ impl Deletion {
             if may_stay_closed { backend.is_closed().await } else { Ok(false) }
         };
         if with_timeout(shard.settings.proof_timeout, opening).await.map_err(|error| error.cause)? {
-            if !shard.boundaries.contains(key) {
+            if !shard.caches.boundaries.contains(key) {
                 let note = "the guard belongs to an earlier boundary of this name, and still refuses writes: \
                             fencedlock audit --cluster shows how to remove it";
                 self.announce("GuardLeftClosed", true, note.to_owned());
@@ -203,16 +209,16 @@ impl Deletion {
         let note = "the guard was opened after a deletion, as deletionPolicy requests: it admits writes without \
                     a claim";
         self.announce("GuardOpened", false, note.to_owned());
-        shard.record.remove(&self.id);
+        shard.writers.record.remove(&self.id);
         shard.boundary_queue.push(key);
         Ok(true)
     }
 
     /// Publishes an Event, unless the guard never enforced or was opened before.
     fn announce(&self, reason: &'static str, warning: bool, note: String) {
-        if self.shard.record.contains(&self.id) != Some(false) {
+        if self.shard.writers.record.contains(&self.id) != Some(false) {
             let event = EventDraft { reason, warning, note, began: None };
-            self.shard.events.publish(&self.boundary.object, vec![event]);
+            self.shard.writers.events.publish(&self.boundary.object, vec![event]);
         }
     }
 
@@ -221,9 +227,9 @@ impl Deletion {
     async fn until_removed(&self) {
         let (shard, Extended { object, additions, .. }) = (&self.shard, &self.boundary);
         for delay in REMOVAL_CHECKS.build() {
-            if timeout(delay, shard.cleanups.stopping.cancelled()).await.is_ok()
-                || shard.boundaries.contains(&self.id.boundary)
-                || shard.record.contains(&self.id) != Some(true)
+            if timeout(delay, shard.jobs.cleanups.stopping.cancelled()).await.is_ok()
+                || shard.caches.boundaries.contains(&self.id.boundary)
+                || shard.writers.record.contains(&self.id) != Some(true)
             {
                 return;
             }
@@ -232,7 +238,7 @@ impl Deletion {
             };
             let _turn = self.queue.acquire().await;
             if with_timeout(shard.settings.backend_timeout, backend.is_closed()).await == Ok(false) {
-                return shard.record.remove(&self.id);
+                return shard.writers.record.remove(&self.id);
             }
         }
     }

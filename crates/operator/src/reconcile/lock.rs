@@ -46,7 +46,7 @@ const MAX_ATTEMPTS: usize = 8;
 
 /// Reconciles one lock, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
-    let found = shard.is_leading().then(|| shard.locks.get(key))??;
+    let found = shard.is_leading().then(|| shard.caches.locks.get(key))??;
     let attempt = async {
         match found.object {
             Ok(lock) => reconcile_lock(shard, key, Arc::new(lock)).await,
@@ -130,7 +130,7 @@ async fn reconcile_lock(
 fn decide(shard: &Shard, key: &Key, observed: &LockSnapshot) -> ExtendedDecision {
     let mut decided = crate::decide::decide(
         observed,
-        shard.leases.has_lapsed(key, Instant::now()),
+        shard.caches.leases.has_lapsed(key, Instant::now()),
         facts::lease::last_renewal(shard, observed),
     );
     decided.additions.status.deletion_policy = deletion_policy(shard, key, &decided.decision.status);
@@ -147,7 +147,7 @@ fn deletion_policy(shard: &Shard, key: &Key, status: &FencedLockStatus) -> Optio
         status.boundaries.iter().filter(|entry| entry.mode == Some(GuardMode::Enforce)).peekable();
     enforcing.peek()?;
     let has_policy =
-        |name| shard.boundaries.matches(&key.sibling(name), |cached| cached.deletion_policy == policy);
+        |name| shard.caches.boundaries.matches(&key.sibling(name), |cached| cached.deletion_policy == policy);
     policy.filter(|_| enforcing.all(|entry| has_policy(&entry.name)))
 }
 
@@ -173,10 +173,10 @@ async fn apply(
     }
     if let Some(to) = &decided.decision.reserve {
         let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
-        match shard.reservations.raise(key, read, to).await? {
+        match shard.writers.reservations.raise(key, read, to).await? {
             Ok(written) => {
                 shard.metrics.reserved(written.used);
-                shard.events.publish(
+                shard.writers.events.publish(
                     &*observed.lock,
                     events::reservation_usage_warning(&written.name, written.used).into_iter().collect(),
                 );
@@ -193,8 +193,8 @@ async fn apply(
     // The deadline alone is written only if it is later, so that replicas do not overwrite each other.
     let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);
     let display = DisplayDigest::new(&additions.status.problems, additions.status.holder_name.as_deref());
-    let written_display = shard.locks.derived(key, |derived| derived.written_display).flatten();
-    let has_new_additions = shard.locks.matches(key, |cached| {
+    let written_display = shard.caches.locks.derived(key, |derived| derived.written_display).flatten();
+    let has_new_additions = shard.caches.locks.matches(key, |cached| {
         cached.valid_until < valid_until
             || cached.deletion_policy != additions.status.deletion_policy
             || display.needs_write(cached.display, written_display)
@@ -203,7 +203,7 @@ async fn apply(
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), None));
     }
     if let Some(wait) =
-        shard.recent_writes.delay_before_overwrite(key, &before, &decision.status, Instant::now())
+        shard.writers.recent_writes.delay_before_overwrite(key, &before, &decision.status, Instant::now())
     {
         if observed.freshness != Freshness::AllRead {
             // A stale copy also differs from this process's last write. Read the lock again before assuming
@@ -216,14 +216,18 @@ async fn apply(
         status::record_lock(&shard.client, &observed.lock, decision.status.clone(), additions.clone())
             .await?;
     let recorded = Arc::new(written.object.clone());
-    shard.locks.store_own_write(written);
-    shard.locks.derived(key, |derived| derived.written_display = Some(display));
+    shard.caches.locks.store_own_write(written);
+    shard.caches.locks.derived(key, |derived| derived.written_display = Some(display));
     shard.track_highest_epoch(&recorded);
-    shard.recent_writes.record_write(key, &recorded.status.clone().unwrap_or_default(), Instant::now());
+    shard.writers.recent_writes.record_write(
+        key,
+        &recorded.status.clone().unwrap_or_default(),
+        Instant::now(),
+    );
     if before.epoch != decision.status.epoch {
         facts::fences::forget_fences(shard, &observed.boundaries);
     }
-    shard.events.publish(&*recorded, decision.announcements.clone());
+    shard.writers.events.publish(&*recorded, decision.announcements.clone());
     Ok(ApplyOutcome::Stored(recorded, None))
 }
 

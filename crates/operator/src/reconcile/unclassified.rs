@@ -16,23 +16,27 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
     loop {
         rounds.tick().await;
         // Until the locks are listed, every Lease appears to be undeclared.
-        let watches_run = *shard.watches.locks.borrow() == WatchState::Running
-            && *shard.watches.leases.borrow() == WatchState::Running;
+        let watches_run = *shard.caches.watches.locks.borrow() == WatchState::Running
+            && *shard.caches.watches.leases.borrow() == WatchState::Running;
         let Some(before) = Instant::now()
             .checked_sub(shard.settings.undeclared_round)
             .filter(|_| watches_run && shard.is_leading())
         else {
             continue;
         };
-        for key in shard.unclassified.due(Timestamp::now(), before, |key| shard.leases.is_followed(key)) {
+        for key in shard
+            .caches
+            .unclassified
+            .due(Timestamp::now(), before, |key| shard.caches.leases.is_followed(key))
+        {
             match report_lease(&shard, &key).await {
-                Ok(()) => shard.unclassified.mark_reported(&key),
+                Ok(()) => shard.caches.unclassified.mark_reported(&key),
                 Err(error) => {
                     tracing::warn!(lease = %key, %error, "could not write an Event about a Lease without \
                                                                                           a FencedLock");
                     // Do not retry after a 4xx response, which is expected to recur.
                     if matches!(&error, kube::Error::Api(status) if (400..500).contains(&status.code)) {
-                        shard.unclassified.mark_reported(&key);
+                        shard.caches.unclassified.mark_reported(&key);
                     }
                 }
             }
@@ -56,5 +60,5 @@ async fn report_lease(shard: &Shard, key: &Key) -> kube::Result<()> {
         note: finding.message,
         began: None,
     };
-    shard.events.publish_once(&lease, &event).await
+    shard.writers.events.publish_once(&lease, &event).await
 }

@@ -9,9 +9,11 @@ use fencedlock_core::api::{
 use fencedlock_rules::{
     coverage,
     coverage::{Gaps, Permissions, Writable},
-    evidence::{BoundaryFindings, Unproven},
+    evidence::BoundaryEvidence,
+    finding::{Finding, Reason},
+    recorded_findings,
 };
-use fencedlock_store::{PermissionReader, StoreError, limiter::ConnectionLimiter};
+use fencedlock_store::{PermissionReader, StoreError, limiter::ConnectionLimiter, proof::default_limit};
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
@@ -57,6 +59,13 @@ pub(crate) struct CoverageChecks {
     pub(crate) guards: Arc<GuardIndex>,
 }
 
+/// When the permissions of a boundary are read next.
+pub(crate) enum NextRead {
+    Now(PermissionReader),
+    /// After this time, or without one only after an event.
+    After(Option<Duration>),
+}
+
 struct CoverageRecord {
     /// [`PermissionReader::input_hash`] of the latest read.
     input_hash: u64,
@@ -75,7 +84,7 @@ struct CoverageRecord {
     /// When `coverage` was last replaced.
     evaluated_at: Instant,
     /// The error of the latest read, if it failed.
-    failure: Option<Unproven>,
+    failure: Option<Finding>,
 }
 
 impl CoverageRecord {
@@ -106,25 +115,30 @@ impl CoverageRecord {
 
     /// No proof counts without a result. After a failed read, the previous result counts only for the same
     /// owner, and only for `maxAge`.
-    fn apply(&self, boundary: &WriteBoundary, findings: &mut BoundaryFindings, now: Instant) {
-        let is_uncovered = self.coverage.as_ref().map(|coverage| coverage::limit_detail(coverage).is_some());
+    fn apply(&self, boundary: &WriteBoundary, seen: &mut BoundaryEvidence, now: Instant) {
+        const NAME: LimitName = LimitName::WritesNotCovered;
+        let detail = self.coverage.as_ref().map(coverage::limit_detail);
+        let is_uncovered = detail.as_ref().map(Option::is_some);
         let is_uncovered = is_uncovered.or_else(|| recorded_result(boundary, self.failure.is_some()));
-        findings.limits.retain(|limit| *limit != LimitName::WritesNotCovered);
+        seen.findings.remove(&Reason::Limit(NAME));
         if is_uncovered == Some(true) {
-            findings.limits.push(LimitName::WritesNotCovered);
+            let recorded =
+                || recorded_findings::limits(boundary.status.as_ref()?).first(&Reason::Limit(NAME)).cloned();
+            let limit = detail.flatten().map(|detail| Finding::limit(NAME, detail)).or_else(recorded);
+            seen.findings.push(limit.unwrap_or_else(|| default_limit(NAME)));
         }
         let max_age = ProofSchedule::max_age_of(boundary.spec.proof.as_ref());
         let is_outdated = match self.permissions {
             Some(_) => self.result_hash != self.input_hash || now - self.read_at > max_age,
             // A recorded result belongs to the recorded proof, and does not carry over to a new one.
-            None => findings.examined,
+            None => seen.examined,
         };
         if is_uncovered.is_none() || (self.failure.is_some() && is_outdated) {
-            findings.proof = None;
-            let failure = self.failure.as_ref().map(|Unproven { message, fault, .. }| {
-                Unproven::failed(format!("the worker's permissions could not be read: {message}"), *fault)
-            });
-            findings.inconclusive = findings.inconclusive.take().or(failure);
+            seen.proof = None;
+            if let Some(failure) = self.failure.as_ref().filter(|_| seen.findings.unproven().is_none()) {
+                let message = format!("the worker's permissions could not be read: {}", failure.message);
+                seen.findings.push(Finding { message, ..failure.clone() });
+            }
         }
     }
 
@@ -149,22 +163,20 @@ impl CoverageChecks {
         self.records.with(key, |record| record.is_due = true);
     }
 
-    /// Collects a finished read, evaluates the coverage against the current guards, and starts a read if one
-    /// is due. Returns when to call again. The end of a read requeues the boundary.
-    pub(crate) fn drive(
+    /// Collects a finished read, evaluates the coverage against the current guards, and plans the next read.
+    pub(crate) fn collect(
         &self,
         boundary: &WriteBoundary,
         reader: PermissionReader,
-        timeout: Duration,
         queue: &Queue,
-    ) -> Option<Duration> {
+    ) -> NextRead {
         let (key, now) = (key_of(boundary), Instant::now());
         let create = |_| CoverageRecord::new(now);
         self.records.drive(boundary, create, |record, run| {
             // Checked first: a read that ends during this call is collected by the next one.
             let is_running = run.is_running();
             let progress = if is_running { None } else { run.collect() };
-            let retry_after = progress.and_then(|progress| self.collect(&key, record, progress, queue, now));
+            let retry_after = progress.and_then(|progress| self.store(&key, record, progress, queue, now));
             let evaluated = record.permissions.as_ref().map(|permissions| {
                 coverage::evaluate(key.namespace(), key.name(), &boundary.spec, permissions, |id| {
                     self.guards.get(id)
@@ -178,21 +190,39 @@ impl CoverageChecks {
                 .filter(|_| recorded_result(boundary, true) == Some(false));
             if warm_up.is_some() && record.coverage.take_if(|coverage| coverage.uncovered.is_some()).is_some()
             {
-                return warm_up;
+                return NextRead::After(warm_up);
             }
             if is_running {
-                return None;
+                return NextRead::After(None);
             }
             if !record.is_due && record.input_hash == reader.input_hash {
                 let wait = retry_after.or_else(|| record.recheck_after(now));
                 if wait != Some(Duration::ZERO) {
-                    return wait;
+                    return NextRead::After(wait);
                 }
             } else {
                 // Ends the backoff after a failure.
                 run.discard();
+                record.is_due = true;
             }
             record.input_hash = reader.input_hash;
+            NextRead::Now(reader)
+        })
+    }
+
+    /// Starts the read if it is due, or returns when to collect again. The end of a read requeues the boundary.
+    pub(crate) fn start_due(
+        &self,
+        boundary: &WriteBoundary,
+        next: NextRead,
+        timeout: Duration,
+        queue: &Queue,
+    ) -> Option<Duration> {
+        let reader = match next {
+            NextRead::Now(reader) => reader,
+            NextRead::After(wait) => return wait,
+        };
+        self.records.resume(boundary, |record, run| {
             record.is_due = false;
             let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
             let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
@@ -203,14 +233,14 @@ impl CoverageChecks {
                 let result = result.unwrap_or(Err(StoreError::TimedOut(timeout)));
                 Ok(share(result?, &targets))
             };
-            let queue = queue.clone();
+            let (queue, key) = (queue.clone(), key_of(boundary));
             run.start(work, move || queue.push(&key));
-            None
-        })
+        });
+        None
     }
 
     /// Stores the result of a finished read. Returns the backoff if it failed.
-    fn collect(
+    fn store(
         &self,
         key: &Key,
         record: &mut CoverageRecord,
@@ -221,7 +251,7 @@ impl CoverageChecks {
         match progress {
             Progress::Running => None,
             Progress::Failed(failure, backoff) => {
-                record.failure = Some(Unproven::failed(failure.cause, failure.fault));
+                record.failure = Some(Finding::failed_check(failure.cause, failure.fault));
                 Some(backoff)
             }
             Progress::Done(permissions) => {
@@ -255,11 +285,11 @@ impl CoverageChecks {
     }
 
     /// Adds the result of the check to a boundary's evidence.
-    pub(crate) fn apply(&self, boundary: &WriteBoundary, findings: &mut BoundaryFindings) {
+    pub(crate) fn apply(&self, boundary: &WriteBoundary, seen: &mut BoundaryEvidence) {
         // The record is created before the first examination is collected. Until then, all evidence comes
         // from the status.
         self.records.current(boundary, |record| {
-            record.apply(boundary, findings, Instant::now());
+            record.apply(boundary, seen, Instant::now());
             Some(())
         });
     }

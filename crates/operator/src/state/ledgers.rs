@@ -29,15 +29,6 @@ struct LedgerRecord {
 #[derive(Default)]
 pub(crate) struct Ledgers(PeriodicJob<LedgerRecord, Counts>);
 
-/// The parameters of a ledger read.
-pub(crate) struct LedgerRequest<'a> {
-    /// The names of the triggers that fence the ledger's table.
-    pub(crate) guards: &'a [String],
-    /// Polled only if a read is due.
-    pub(crate) count: Option<BoxFuture<'static, Result<Counts, StoreError>>>,
-    pub(crate) timeout: Duration,
-}
-
 impl Ledgers {
     /// The totals of unreconciled operations and unreadable ledgers, by condition reason.
     pub(crate) fn unreconciled(&self) -> [(&'static str, u64); 3] {
@@ -66,12 +57,13 @@ impl Ledgers {
         self.0.forget(key);
     }
 
-    /// Collects a finished read and starts one if it is due. Returns the latest result and the requeue delay.
-    pub(crate) fn drive(
+    /// Collects a finished read. Returns the latest result, and the time until the next read or until a running one has
+    /// timed out. `guards` are the names of the triggers that fence the ledger's table.
+    pub(crate) fn collect(
         &self,
         boundary: &WriteBoundary,
-        LedgerRequest { guards, count, timeout }: LedgerRequest<'_>,
-        wake: impl FnOnce() + Send + 'static,
+        guards: &[String],
+        timeout: Duration,
     ) -> (LedgerState, Duration) {
         let now = Instant::now();
         let create = |_| LedgerRecord { due: now, latest: LedgerState::NotYet };
@@ -93,15 +85,22 @@ impl Ledgers {
                 Some(Progress::Running) => timeout,
                 None => known.due - now,
             };
-            if !wait.is_zero() {
-                return (known.latest.clone(), wait);
-            }
-            let work = async move {
-                let count = count.ok_or_else(|| "this version cannot read ledgers".to_owned())?;
-                with_timeout(timeout, count).await
-            };
-            run.start(work, wake);
-            (known.latest.clone(), timeout)
+            (known.latest.clone(), wait)
         })
+    }
+
+    /// Starts a read that is due.
+    pub(crate) fn start(
+        &self,
+        boundary: &WriteBoundary,
+        count: Option<BoxFuture<'static, Result<Counts, StoreError>>>,
+        timeout: Duration,
+        wake: impl FnOnce() + Send + 'static,
+    ) {
+        let work = async move {
+            let count = count.ok_or_else(|| "this version cannot read ledgers".to_owned())?;
+            with_timeout(timeout, count).await
+        };
+        self.0.resume(boundary, |_, run| run.start(work, wake));
     }
 }

@@ -42,6 +42,17 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         step(state, &mut Run { key, id, jobs: &self.jobs })
     }
 
+    /// Like [`Self::drive`], but does nothing if the state was dropped or outdated since.
+    pub(super) fn resume<T>(
+        &self,
+        boundary: &WriteBoundary,
+        step: impl FnOnce(&mut S, &mut Run<'_, R>) -> T,
+    ) -> Option<T> {
+        let (key, mut states) = (key_of(boundary), self.states.lock());
+        let (id, state) = states.get_mut(&key).filter(|(id, _)| id.0 == Some(spec_version(boundary)))?;
+        Some(step(state, &mut Run { key, id, jobs: &self.jobs }))
+    }
+
     /// Reads the state, if it belongs to the boundary's current spec.
     pub(super) fn current<T>(
         &self,

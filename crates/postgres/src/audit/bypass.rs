@@ -2,9 +2,9 @@
 //! writes that do not fire the guard. `exemptions` evaluates them.
 
 use fencedlock_core::{api::PostgresBoundary, util::sql::render};
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     ExamineError, StoreError,
-    found_bypass::FoundBypass,
     write_access::{IndirectWrite, PrivilegeKind, RolePrivilege, WriteAccess},
 };
 use postgres_protocol::escape::escape_identifier;
@@ -25,10 +25,7 @@ const LOGINS: &str =
     "(select oid from pg_roles where rolcanlogin or oid in (select usesysid from pg_stat_activity))";
 
 /// Lists bypasses and other findings in a fixed order.
-pub(crate) fn sorted_texts(
-    bypasses: &[FoundBypass],
-    others: impl IntoIterator<Item = String>,
-) -> Vec<String> {
+pub(crate) fn sorted_texts(bypasses: &[Finding], others: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut texts: Vec<_> = bypasses.iter().map(|bypass| format!("{bypass:?}")).chain(others).collect();
     texts.sort_unstable();
     texts

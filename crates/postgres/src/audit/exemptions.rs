@@ -6,7 +6,8 @@ use fencedlock_core::{
     api::{Fix, FixExt, PostgresBoundary, Problem, ProblemExt, REASON_TO_WRITE, conditions::reason},
     util::text::{and_more, plural},
 };
-use fencedlock_store::{StoreError, found_bypass::FoundBypass, write_access, write_access::WriteAccess};
+use fencedlock_rules::finding::Finding;
+use fencedlock_store::{StoreError, write_access, write_access::WriteAccess};
 use serde_json::json;
 
 use super::{
@@ -53,7 +54,7 @@ impl Exemptions {
     }
 
     /// Returns the bypasses that are not exempt, each with its fix.
-    pub(crate) fn bypasses(&self, mut access: WriteAccess) -> Vec<FoundBypass> {
+    pub(crate) fn bypasses(&self, mut access: WriteAccess) -> Vec<Finding> {
         // A role may use the privileges of an exempt role that it is a member of. A writer's member must not gain
         // that from `exemptMembersOf`, so its privileges are evaluated without those roles.
         let privileges = access.privileges.extract_if(.., |held| self.is_excluded(&held.actor)).collect();

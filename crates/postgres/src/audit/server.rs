@@ -1,7 +1,8 @@
 //! Identifies the server, database and tables of a proof, and checks their durability.
 
 use fencedlock_core::{api::LimitName, util::digest::hash};
-use fencedlock_store::{Replication, StoreError, proof::NamedLimit, replication::ReplicationLog, sql_rules};
+use fencedlock_rules::finding::Finding;
+use fencedlock_store::{Replication, StoreError, replication::ReplicationLog, sql_rules};
 use tokio_postgres::Row;
 
 use super::standbys;
@@ -15,7 +16,7 @@ pub(crate) struct ServerState {
     /// Why the fence may be lost.
     pub(crate) not_durable: Option<String>,
     /// Limits caused by a possible failover.
-    pub(crate) limits: Vec<NamedLimit>,
+    pub(crate) limits: Vec<Finding>,
     /// Informational notes for the user.
     pub(crate) notes: Vec<String>,
     /// A note on what the operator means for a managed service.
@@ -51,7 +52,7 @@ async fn read_replication(
     server: &Row,
     timeline: &str,
     log: &ReplicationLog,
-) -> Result<(Replication, Vec<NamedLimit>), StoreError> {
+) -> Result<(Replication, Vec<Finding>), StoreError> {
     let (mut replication, mut limits) = standbys::read(session, server.get("system"), timeline).await?;
     add_limit(&mut limits, storage_limit(server));
     replication.is_at_risk = !limits.is_empty();
@@ -73,20 +74,22 @@ fn unsafe_setting(server: &Row) -> Option<String> {
 }
 
 /// The limit of a managed service whose own storage replaces a setting, as Neon's does `fsync`.
-fn storage_limit(server: &Row) -> Option<NamedLimit> {
+fn storage_limit(server: &Row) -> Option<Finding> {
     let name = disabled_storage_setting(server).filter(|_| server.get("is_managed"))?;
     let detail = format!(
         "{name} is off on this managed server, so only the provider's storage keeps the fence in a crash, and the \
          operator cannot verify that: turn it on if you can, or accept the limit in spec.riskAcceptance.covers"
     );
-    Some(NamedLimit { name: LimitName::FailoverMayForget, detail })
+    Some(Finding::limit_with_remedy(LimitName::FailoverMayForget, detail))
 }
 
 /// A status lists each limit once, so two causes share one entry.
-fn add_limit(limits: &mut Vec<NamedLimit>, limit: Option<NamedLimit>) {
+fn add_limit(limits: &mut Vec<Finding>, limit: Option<Finding>) {
     let Some(limit) = limit else { return };
-    match limits.iter_mut().find(|other| other.name == limit.name) {
-        Some(other) => other.detail = format!("{}; also: {}", limit.detail, other.detail),
+    match limits.iter_mut().find(|other| other.reason == limit.reason) {
+        Some(other) => {
+            *other = Finding { message: format!("{}; also: {}", limit.message, other.message), ..limit }
+        }
         None => limits.push(limit),
     }
 }

@@ -2,10 +2,9 @@
 //! role is a limit that can be accepted, not a bypass: many applications have only one role.
 
 use fencedlock_core::api::{LimitName, PostgresBoundary};
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    StoreError,
-    proof::NamedLimit,
-    sql_rules,
+    StoreError, sql_rules,
     write_access::{IndirectWrite, RolePrivilege, WriteAccess},
 };
 use postgres_protocol::escape::escape_identifier;
@@ -75,7 +74,7 @@ impl Sharing {
     }
 
     /// The limit `UnclaimedWritesPass`, if it applies.
-    pub(crate) fn limit(&self, spec: &PostgresBoundary) -> Option<NamedLimit> {
+    pub(crate) fn limit(&self, spec: &PostgresBoundary) -> Option<Finding> {
         let shared = self.writers.iter().find(|writer| writer.is_inherited).map(|writer| {
             let SharingWriter { role, shared, .. } = writer;
             let through = if role == shared { String::new() } else { format!(" through role {shared:?}") };
@@ -87,7 +86,7 @@ impl Sharing {
                 format!("writer {role:?} owns table {table}, so it can disable the guard and write without a claim")
             })
         })?;
-        Some(NamedLimit { name: LimitName::UnclaimedWritesPass, detail: format!("{cause}: {OWN_ROLE}") })
+        Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, format!("{cause}: {OWN_ROLE}")))
     }
 
     /// Removes the privileges of declared roles that own a table: they add nothing to the ownership, which
@@ -149,7 +148,7 @@ async fn sharing_writers(
 
 /// The limit `NoClaimSeen`, if it applies. Without it, an application that never sets a claim and writes as a
 /// role in `sharedWith` would be `Enforced` beside an unused writer role.
-pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> Option<NamedLimit> {
+pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> Option<Finding> {
     let is_seen = record.claim_seen == Some(template.layout.writers_hash());
     (template.has_other_writers() && !is_seen)
         .then(|| sql_rules::no_claim_seen("role", "spec.postgres.writerRoles"))

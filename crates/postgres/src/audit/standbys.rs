@@ -2,7 +2,8 @@
 //! evaluates them.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_store::{Replication, StoreError, proof::NamedLimit};
+use fencedlock_rules::finding::Finding;
+use fencedlock_store::{Replication, StoreError};
 
 use crate::Session;
 
@@ -33,7 +34,7 @@ pub(crate) async fn read(
     session: &Session,
     system: &str,
     timeline: &str,
-) -> Result<(Replication, Vec<NamedLimit>), StoreError> {
+) -> Result<(Replication, Vec<Finding>), StoreError> {
     let sql = include_str!("../queries/replication_clients.sql");
     let rows = session.prepared(sql, &[]).await?;
     let receivers: Vec<_> = rows
@@ -63,9 +64,9 @@ pub(crate) async fn read(
         awaited: awaited_standbys(names, &receivers),
     };
     let remedy = settings.get::<_, bool>("is_cloudnativepg").then_some(CLOUDNATIVEPG_REMEDY);
-    let limit = risk.map(|risk| NamedLimit {
-        name: LimitName::FailoverMayForget,
-        detail: remedy.map(|remedy| format!("{risk}. {remedy}")).unwrap_or(risk),
+    let limit = risk.map(|risk| match remedy {
+        Some(remedy) => Finding::limit_with_remedy(LimitName::FailoverMayForget, format!("{risk}. {remedy}")),
+        None => Finding::limit(LimitName::FailoverMayForget, risk),
     });
     Ok((replication, limit.into_iter().collect()))
 }

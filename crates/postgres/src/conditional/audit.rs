@@ -1,8 +1,8 @@
 //! Audits the privileges around a conditional update, for examinations and polls.
 
 use fencedlock_core::api::{ConditionalUpdate, WritesPerEpoch};
-use fencedlock_rules::{statement, statement::Statement};
-use fencedlock_store::{StoreError, found_bypass::FoundBypass};
+use fencedlock_rules::{finding::Finding, statement, statement::Statement};
+use fencedlock_store::StoreError;
 use futures::{FutureExt, future::BoxFuture};
 
 use super::{other_writers, table};
@@ -15,7 +15,7 @@ use crate::{
 
 /// The ways to write without the statement, or to lose its write.
 pub(super) struct Audit {
-    pub(super) bypasses: Vec<FoundBypass>,
+    pub(super) bypasses: Vec<Finding>,
     /// The writer roles that may set any epoch.
     pub(super) epoch_writers: Vec<String>,
     /// Why a crash could lose a writer's commit.
@@ -45,7 +45,7 @@ impl Audit {
             other_writers::read(session, &installed.tables, statement, fence_column, spec, &exempt).await?;
         access.privileges.extend(paths.others);
         access.indirect_writes.extend(paths.indirect_writes);
-        let mut bypasses: Vec<_> = paths.excess.into_iter().map(FoundBypass::from).collect();
+        let mut bypasses = paths.excess;
         bypasses.extend(exemptions.bypasses(access));
         let not_durable = table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
         let definitions = table::digest(session, &installed.tables, declared).await?;

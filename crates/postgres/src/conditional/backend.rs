@@ -2,19 +2,20 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use fencedlock_core::{
-    api::{
-        BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary,
-        WritesPerEpoch,
-    },
-    with_fields,
+use fencedlock_core::api::{
+    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary,
+    WritesPerEpoch,
 };
-use fencedlock_rules::{statement, statement::Statement};
+use fencedlock_rules::{
+    finding::{Finding, Obstacle, Reason},
+    statement,
+    statement::Statement,
+};
 use fencedlock_store::{
-    Backend, ChangeCallback, ConnectionSource, ExamineError, ExamineRequest, Handover, Observation, Owner,
-    PollCallback, QueuedReport, Replication, Report, ReportExt, StoreError, Urgency, found_bypass,
-    proof::{ClaimForm, Examination, GuardScope, NamedLimit, ProbeResults, Profile, limit_detail, run},
-    report::KeepPartial,
+    Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
+    Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
+    examination::KeepPartial,
+    proof::{ClaimForm, GuardScope, ProbeResults, Profile, limit_detail, run},
     sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, future::BoxFuture};
@@ -117,7 +118,7 @@ impl Conditional {
         }
     }
 
-    async fn run_examination(&self, since: Instant) -> Result<Report, ExamineError> {
+    async fn run_examination(&self, since: Instant) -> Result<Examination, ExamineError> {
         let statement = statement::parse(&self.declared, &self.spec.tables, self.writes)
             .map_err(|reason| field_error(format_args!(".statement: {reason}")))?;
         if self.writes == WritesPerEpoch::Sequenced {
@@ -152,14 +153,11 @@ impl Conditional {
             .audit(&session, since, &polled, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
-        let (bypasses, mut problems) = found_bypass::split(bypasses);
-        problems.extend(exemptions.problems());
-        let mut examination = Examination {
-            bypasses,
-            not_durable,
-            notes: exemptions.notes(),
-            ..Examination::begun(self.profile(), String::new(), definitions)
-        };
+        let mut examination = Examination::begun(self.profile(), String::new(), definitions);
+        examination.findings.extend(bypasses);
+        examination.findings.advise(exemptions.problems());
+        examination.findings.add(&Reason::NotDurable, not_durable);
+        examination.findings.add_notes(exemptions.notes());
         if let Some(role) = epoch_writers.first() {
             let detail = format!(
                 "role {role:?} may update {:?} to any epoch with any statement: {}. Accept this limit, or \
@@ -167,35 +165,34 @@ impl Conditional {
                 self.declared.fence_column,
                 limit_detail(LimitName::EpochNotBounded)
             );
-            examination.limits.push(NamedLimit { name: LimitName::EpochNotBounded, detail });
+            examination.findings.push(Finding::limit(LimitName::EpochNotBounded, detail));
         }
         let trigger = match self.inspect(&session, since, &installed, &statement, &mut examination).await {
             Ok(trigger) => trigger,
             Err(error) => {
-                return Report::from(examination)
-                    .interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
+                return examination.interrupted(bypass::audit_failed(error), KeepPartial::IfNotDurable);
             }
         };
         match self.probe(&primary.config, &session, &installed, &statement, &column, writer).await {
             Ok((answers, probed)) => {
                 examination.answers = Some(answers);
-                examination
-                    .notes
-                    .push(format!("tested on {probed}, as role {writer:?} (with SET ROLE, not a login)"));
+                examination.findings.add_notes([format!(
+                    "tested on {probed}, as role {writer:?} (with SET ROLE, not a login)"
+                )]);
             }
             Err(mut error) => {
                 // Only the copy of the table needs DDL.
                 if self.declared.canary_key.is_none() {
                     error = event_triggers::explain(&session, error).await;
                 }
-                return Report::from(examination).interrupted(error.into(), KeepPartial::Always);
+                return examination.interrupted(error.into(), KeepPartial::Always);
             }
         }
         let unprovable = table::text_fence_problem(&column)
             .or_else(|| statement.unprovable.as_ref().map(|reason| format!(" {reason}")));
         let unprovable = unprovable.map(|reason| field_error(format_args!(".statement{reason}")).to_string());
-        examination.unfinished = trigger.or(unprovable);
-        Ok(with_fields!(Report { exempt_logins: Some(exemptions.logins()), problems, ..examination.into() }))
+        examination.findings.add(&Reason::Unfinished(Obstacle::failure(None)), trigger.or(unprovable));
+        Ok(Examination { exempt_logins: Some(exemptions.logins()), ..examination })
     }
 
     /// Adds the identity and durability of server and tables to `examination`. Returns a trigger that may
@@ -212,14 +209,18 @@ impl Conditional {
         examination.server = server.identity;
         let risks = Digests { server: Some(digest(&server.risks)), ..Digests::default() };
         self.database.poller.record_examined(&self.names.boundary, risks);
-        examination.not_durable = server.not_durable.or_else(|| examination.not_durable.take());
-        examination.limits.splice(..0, server.limits);
-        examination.notes.extend(server.service_note);
-        examination.notes.push(
+        if let Some(cause) = server.not_durable {
+            examination.findings.replace(Finding::new(Reason::NotDurable, cause));
+        }
+        for limit in server.limits {
+            examination.findings.prepend(limit);
+        }
+        examination.findings.add_notes(server.service_note);
+        examination.findings.add_notes([
             "fencedlock cannot verify that the application treats zero affected rows as a refusal: test \
              this yourself"
                 .to_owned(),
-        );
+        ]);
         examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
         let written: Vec<_> =
             installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
@@ -327,7 +328,11 @@ impl Backend for Conditional {
         futures::future::ready(Ok(())).boxed()
     }
 
-    fn examine<'a>(&'a self, _: &'a ExamineRequest, urgency: Urgency) -> BoxFuture<'a, QueuedReport<'a>> {
+    fn examine<'a>(
+        &'a self,
+        _: &'a ExamineRequest,
+        urgency: Urgency,
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         self.database.queue_examination(urgency, |since| self.run_examination(since)).boxed()
     }
 

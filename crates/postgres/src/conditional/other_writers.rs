@@ -4,10 +4,9 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::api::PostgresBoundary;
-use fencedlock_rules::statement::Statement;
+use fencedlock_rules::{finding::Finding, statement::Statement};
 use fencedlock_store::{
     StoreError,
-    proof::Bypass,
     write_access::{IndirectWrite, RolePrivilege},
 };
 use tokio_postgres::Row;
@@ -25,7 +24,7 @@ pub(super) const WRITE_GRANTS: &str = include_str!("queries/write_grants.sql");
 #[derive(Debug, Default)]
 pub(crate) struct WritePaths {
     /// Privileges of writers that the statement does not need.
-    pub(super) excess: Vec<Bypass>,
+    pub(super) excess: Vec<Finding>,
     /// Roles besides the writers that may write.
     pub others: Vec<RolePrivilege>,
     /// Views and cascading foreign keys that forward writes to the tables.
@@ -96,7 +95,7 @@ async fn check_writer(
             held.join(", "),
             table.name
         );
-        paths.excess.push(Bypass { by_writer: true, text });
+        paths.excess.push(Finding::bypass(true, text));
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use fencedlock_core::{
     api::GuardMode,
     epoch::{Epoch, Holder},
 };
-use fencedlock_rules::evidence::BoundaryFindings;
+use fencedlock_rules::evidence::BoundaryEvidence;
 use fencedlock_store::{Fence, StoreError};
 use k8s_openapi::jiff::Timestamp;
 use tokio_postgres::types::Oid;
@@ -97,9 +97,9 @@ pub(crate) struct TakeState {
 impl TakeState {
     /// Whether enough takes in a row were refused to change the verdict.
     pub(crate) fn are_refused(self) -> bool {
-        BoundaryFindings {
+        BoundaryEvidence {
             refused_takes: u64::try_from(self.refused).unwrap_or_default(),
-            ..BoundaryFindings::default()
+            ..BoundaryEvidence::default()
         }
         .refuses_takes()
     }

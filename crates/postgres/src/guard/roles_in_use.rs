@@ -4,7 +4,8 @@
 //! database, so it outlasts the session and the operator.
 
 use fencedlock_core::api::{LimitName, PostgresBoundary};
-use fencedlock_store::{StoreError, proof::NamedLimit};
+use fencedlock_rules::finding::Finding;
+use fencedlock_store::StoreError;
 
 use super::{installed::FenceRecord, names::ROLE_SEQUENCES, template::GuardTemplate};
 use crate::Session;
@@ -12,7 +13,7 @@ use crate::Session;
 /// The result of a check.
 pub(crate) struct RolesInUse {
     /// The limit `WriterNotSeen`, if it applies.
-    pub(crate) limit: Option<NamedLimit>,
+    pub(crate) limit: Option<Finding>,
     /// Whether further sessions cannot change the result.
     pub(crate) is_settled: bool,
 }
@@ -53,13 +54,9 @@ pub(crate) async fn check(
     if recorded.is_none() && now.is_some() {
         store(session, template, "exempt_seen", now).await?;
     }
-    let limit = recorded.or(now).map(|role| NamedLimit {
-        name: LimitName::WriterNotSeen,
-        detail: format!(
+    let limit = recorded.or(now).map(|role| Finding::limit(LimitName::WriterNotSeen, format!(
             "exempt role {role:?} has used the database, and no role in spec.postgres.writerRoles has: run \
-             the application as a writer role"
-        ),
-    });
+             the application as a writer role")));
     Ok(RolesInUse { limit, is_settled: false })
 }
 

@@ -1,9 +1,8 @@
 //! Audits the privileges around a managed guard, for examinations and polls.
 
-use fencedlock_core::api::{GuardMode, PostgresBoundary, Problem};
-use fencedlock_store::{
-    RefusedLogins, RefusedLoginsExt, StoreError, found_bypass, found_bypass::FoundBypass, proof::Bypass,
-};
+use fencedlock_core::api::{GuardMode, PostgresBoundary};
+use fencedlock_rules::finding::Finding;
+use fencedlock_store::{RefusedLogins, RefusedLoginsExt, StoreError};
 use futures::{FutureExt, future::BoxFuture};
 
 use crate::{
@@ -17,7 +16,7 @@ use crate::{
 
 /// The ways to write without a valid claim.
 pub(super) struct Audit {
-    pub(super) bypasses: Vec<FoundBypass>,
+    pub(super) bypasses: Vec<Finding>,
     pub(super) sharing: Sharing,
     pub(super) exemptions: Exemptions,
     /// Read only in mode Observe.
@@ -59,20 +58,18 @@ impl Audit {
         Ok(Self { bypasses: exemptions.bypasses(access), sharing, exemptions, logins })
     }
 
-    /// The bypasses for the verdict, and all findings as problems.
-    pub(super) fn results(&self, spec: &PostgresBoundary) -> (Vec<Bypass>, Vec<Problem>) {
-        let (bypasses, mut problems) = found_bypass::split(self.bypasses.clone());
+    /// The bypasses, and the advice on logins and exemptions.
+    pub(super) fn results(&self, spec: &PostgresBoundary) -> impl Iterator<Item = Finding> {
         let is_shared = !spec.shared_tables.is_empty();
-        problems.extend(
-            self.logins.as_ref().and_then(|logins| logins.problem("postgres", is_shared, &self.bypasses)),
-        );
-        problems.extend(self.exemptions.problems());
-        (bypasses, problems)
+        let unlisted =
+            self.logins.as_ref().and_then(|logins| logins.problem("postgres", is_shared, &self.bypasses));
+        let advice = unlisted.into_iter().chain(self.exemptions.problems());
+        self.bypasses.iter().cloned().chain(advice.map(Finding::from))
     }
 
     /// The findings as polls compare them.
     pub(super) fn findings(&self, spec: &PostgresBoundary) -> Vec<String> {
-        let limit = self.sharing.limit(spec).map(|limit| limit.detail);
+        let limit = self.sharing.limit(spec).map(|limit| limit.message);
         let unlisted =
             self.logins.iter().flat_map(|logins| &logins.unlisted).map(|login| format!("unlisted {login}"));
         bypass::sorted_texts(&self.bypasses, self.exemptions.findings().chain(limit).chain(unlisted))

@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem};
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation, Owner,
-    PollCallback, QueuedReport, Replication, StoreError, Urgency, blocked::BlockedActivations, sql_rules,
-    sql_rules::POLL_PERIOD,
+    PollCallback, QueuedExamination, Replication, StoreError, Urgency, blocked::BlockedActivations,
+    sql_rules, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -260,7 +260,7 @@ impl Backend for Postgres {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> BoxFuture<'a, QueuedReport<'a>> {
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
         self.database.queue_examination(urgency, |since| self.run_examination(request, since)).boxed()
     }
 

@@ -1,6 +1,7 @@
 //! Lists everything that a database lacks for its guard. An examination stops at the first such error.
 
 use fencedlock_core::api::{Problem, ProblemExt, conditions::reason};
+use fencedlock_rules::finding::Findings;
 use fencedlock_store::{ExamineError, MovedBy, StoreError};
 use tokio::time::Instant;
 
@@ -27,7 +28,7 @@ impl Postgres {
         let facts = self.database.facts(&session, since).await?;
         let declared = (&self.spec, self.additions.postgres.exempt_members_of.as_slice());
         let audit = Audit::read_for_any_roles(&session, &facts, &template, declared, &installed).await?;
-        problems.extend(audit.results(&self.spec).1);
+        problems.extend(audit.results(&self.spec).collect::<Findings>().problems());
         self.database.pool.release(session);
         Ok(problems)
     }

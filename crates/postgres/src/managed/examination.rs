@@ -1,40 +1,32 @@
-//! Examines a managed guard: audits it, installs what is missing, and runs the probes.
+//! Examines a managed guard: compares it with the declaration, and changes or probes it for the phases in `examiner`.
 
-use std::time::Duration;
+use std::{borrow::Cow, time::Duration};
 
 use fencedlock_core::{
-    api::{GuardMode, conditions::reason},
+    api::GuardMode,
     epoch::{Epoch, EpochFloor},
     util::text::examples,
 };
-use fencedlock_rules::SetupFault;
+use fencedlock_rules::{SetupFault, finding::Reason};
 use fencedlock_store::{
-    Activation, ExamineError, ExamineRequest, MovedBy, Report, ReportExt, StoreError,
-    proof::{Examination, Outcome, Probe, ProbeResults, ProbeResultsExt},
-    side_effect::SideEffect,
+    Activation, Examination, ExamineError, ExamineRequest, MovedBy, StoreError,
+    proof::{Outcome, Probe, ProbeResults, ProbeResultsExt},
     sql_rules,
     sql_rules::PROFILE,
 };
 use tokio::time::Instant;
 
 use super::{
-    audit::Audit,
     backend::{Postgres, install_error},
+    examiner::Examiner,
 };
 use crate::{
     Session,
-    audit::{
-        bypass, event_triggers, hypertables, logins, publications::Publication, server, sharing,
-        sharing::Sharing,
-    },
+    audit::{event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
-    guard::{
-        Epochs, GuardTemplate, Version, activate, failure, failure::Repair, install, keys, observed, opening,
-        roles_in_use, termination,
-    },
-    monitor::snapshot::{Digests, digest},
-    proof::{canary, probes, takes},
+    guard::{Epochs, GuardTemplate, Version, failure, failure::Repair, install, keys, opening},
+    proof::{canary, probes},
     sql_error,
 };
 
@@ -44,13 +36,12 @@ impl Postgres {
         &self,
         request: &ExamineRequest,
         since: Instant,
-    ) -> Result<Report, ExamineError> {
+    ) -> Result<Examination, ExamineError> {
         let (primary, mut session) = self.database.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
         let report = self.examine_on(&mut session, &primary.config, request, since).await?;
-        let examination = &report.examination;
         let is_complete =
-            examination.unfinished.is_none() && examination.answers.iter().all(ProbeResults::are_passed);
+            report.findings.unfinished().is_none() && report.answers.iter().all(ProbeResults::are_passed);
         if is_complete && session.unlock_canary().await {
             self.database.pool.release(session);
         }
@@ -63,7 +54,7 @@ impl Postgres {
         target: &ConnectionConfig,
         request: &ExamineRequest,
         since: Instant,
-    ) -> Result<Report, ExamineError> {
+    ) -> Result<Examination, ExamineError> {
         // First, because the operator may have lost the privileges to read the guard too.
         let repaired = match failure::repair(session, &self.names).await? {
             Some(Repair::Impossible(failure)) => {
@@ -96,32 +87,31 @@ impl Postgres {
             || installed.has_keys() != template.has_keys()
             || keys::require_key_columns(&template, &installed).is_err()
             || installed.record.as_ref().is_some_and(|record| record.takes.are_refused());
-        let mut report = Report::from(Examination {
-            guard_altered: altered,
+        let mut report = Examination {
             fence: installed.fence(&self.names),
             ..Examination::begun(PROFILE, String::new(), installed.hash.clone().unwrap_or_default())
-        });
+        };
+        report.findings.add(&Reason::GuardAltered, altered);
         report.last_claim_at = installed.record.as_ref().and_then(|record| record.last_claim_at);
-        let result = self.audit_and_probe(
-            (target, since),
+        let examiner = Examiner {
+            backend: self,
             session,
-            &template,
+            target,
+            since,
+            template: Cow::Borrowed(&template),
             installed,
-            request.moved_by.floor(),
-            &mut report,
-        );
-        let result = result.await;
-        if !report.examination.answers.iter().all(ProbeResults::are_passed)
-            && self.was_opened_meanwhile(session).await
-        {
+            examination: &mut report,
+        };
+        let result = examiner.run(request.moved_by.floor()).await;
+        if !report.answers.iter().all(ProbeResults::are_passed) && self.was_opened_meanwhile(session).await {
             return Err(ExamineError::VoidsProof(opening::still_open()));
         }
-        if !report.examination.answers.iter().all(ProbeResults::are_passed) {
-            report.examination.notes.extend(event_triggers::hint(session).await);
+        if !report.answers.iter().all(ProbeResults::are_passed) {
+            report.findings.add_notes(event_triggers::hint(session).await);
         }
         let Err(error) = result else { return Ok(report) };
         report.voids_proof = contradicts_proof;
-        let keep = sql_rules::keep_partial(request, &report.examination, has_guard);
+        let keep = sql_rules::keep_partial(request, &report, has_guard);
         report.interrupted(error, keep)
     }
 
@@ -141,115 +131,9 @@ impl Postgres {
         Some(format!("{changes}: the installed guard was modified. The operator will reinstall it"))
     }
 
-    /// Audits, installs and probes the guard. On failure, `report` keeps the findings so far.
-    async fn audit_and_probe(
-        &self,
-        (target, since): (&ConnectionConfig, Instant),
-        session: &mut Session,
-        template: &GuardTemplate,
-        mut installed: guard::InstalledGuard,
-        floor: Option<EpochFloor>,
-        report: &mut Report,
-    ) -> Result<(), ExamineError> {
-        let examination = &mut report.examination;
-        // Before any step that may keep failing while activations enforce the guard.
-        if let Some(record) = &installed.record {
-            opening::record_home(session, &self.names, record).await.map_err(bypass::audit_failed)?;
-        }
-        // Audit first, because the installation would hide that a new partition was unguarded until now.
-        let facts = self.database.facts(session, since).await.map_err(bypass::audit_failed)?;
-        let declared = (&self.spec, self.additions.postgres.exempt_members_of.as_slice());
-        let mut audit = Audit::read(session, &facts, template, declared, &installed)
-            .await
-            .map_err(bypass::audit_failed)?;
-        // An opened or removed guard promised nothing, and the installation revokes what `open-copy` granted.
-        let was_lifted = self.mode == GuardMode::Enforce
-            && installed.record.as_ref().is_some_and(|record| !record.is_closed());
-        if !was_lifted {
-            (examination.bypasses, report.problems) = audit.results(&self.spec);
-        }
-        report.exempt_logins = Some(audit.exemptions.logins());
-        report.refused_logins.clone_from(&audit.logins);
-        examination.shared = install::conflicting_guard(&session.client, template, &installed.tables).await?;
-        examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
-        let is_sound = examination.guard_altered.is_none() && examination.shared.is_none();
-
-        let publication = Publication::find(session, template, &self.additions).await?;
-        let kept;
-        let mut template = template;
-        if is_sound && installed.differences(template, &self.declaration).is_incomplete {
-            let withheld = publication.as_ref().and_then(Publication::obstacle);
-            let result =
-                self.install_or_keep(session, template, &installed, withheld.map(SideEffect::refusal)).await;
-            if let (Err(_), Some(effect)) = (&result, withheld) {
-                report.withhold(effect, installed.has_guard());
-                return Ok(());
-            }
-            kept = match result {
-                Ok(kept) => kept,
-                Err(error) => {
-                    return explain_failed_installation(session, template, &installed, error, report).await;
-                }
-            };
-            examination.notes.extend(kept.as_ref().map(earlier_version_note));
-            template = kept.as_ref().unwrap_or(template);
-            installed = guard::read(session.reader(), template).await?;
-        }
-        examination.notes.extend(publication.map(|publication| publication.effect.note()));
-        examination.notes.extend(audit.exemptions.notes());
-        if is_sound && self.adopt(session, installed.record.as_ref()).await? {
-            installed = guard::read(session.reader(), template).await?;
-        }
-        if was_lifted && is_sound {
-            let after = Audit::read(session, &facts, template, declared, &installed).await;
-            audit = after.map_err(bypass::audit_failed)?;
-            (examination.bypasses, report.problems) = audit.results(&self.spec);
-        }
-        let (findings, sharing) = (digest(&audit.findings(&self.spec)), audit.sharing);
-        if let Some(floor) = floor
-            && let Some(record) = &installed.record
-            && (record.takes.are_enabled || record.keys.is_some())
-            && self.raise_floor(session, record, floor).await?
-        {
-            installed = guard::read(session.reader(), template).await?;
-        }
-        installed.require_tables()?;
-        keys::require_key_columns(template, &installed).map_err(ExamineError::VoidsProof)?;
-        self.inspect_server(session, template, &installed, findings, examination)
-            .await
-            .map_err(bypass::audit_failed)?;
-        examination.limits.extend(sharing.limit(&self.spec));
-        if is_sound {
-            takes::check_execute_privilege(session, template).await?;
-        }
-        record_guard_state(session, template, &installed, examination).await?;
-        if let Some(record) = &installed.record {
-            report.cannot_terminate = termination::obstacle(session, &self.names, &self.spec, record).await?;
-        }
-        if let Some(record) = installed.record.as_ref().filter(|record| record.keys.is_some()) {
-            if is_sound {
-                let retention = sql_rules::key_retention(self.spec.key_retention);
-                let failure = keys::sweep(session, template, retention).await.err();
-                examination
-                    .notes
-                    .extend(failure.map(|error| format!("expired keys were not deleted: {error}")));
-            }
-            report.keys = Some(keys::summary(session, template, record).await?);
-        }
-
-        if self.mode == GuardMode::Observe {
-            report.observed_writers = observed::writers(session, template, &installed.tables).await?;
-        } else if is_sound {
-            activate::ensure_replicated(session).await?;
-            self.probe((target, since), session, template, &installed, &sharing, examination).await?;
-        }
-        examination.limits.extend(template.has_keys().then(sql_rules::ticket_order_not_checked));
-        Ok(())
-    }
-
     /// Installs or upgrades the guard. If the server refuses, or the guard is `withheld`, and an earlier
     /// version's guard is sufficient, keeps that one and returns the template to examine it with.
-    async fn install_or_keep(
+    pub(super) async fn install_or_keep(
         &self,
         session: &mut Session,
         template: &GuardTemplate,
@@ -288,35 +172,7 @@ impl Postgres {
         Ok(Some(previous))
     }
 
-    /// Adds the server's identity, durability and limits to `examination`, and tells the poller what was examined.
-    /// `findings` is the digest of the audit.
-    async fn inspect_server(
-        &self,
-        session: &Session,
-        template: &GuardTemplate,
-        installed: &guard::InstalledGuard,
-        findings: String,
-        examination: &mut Examination,
-    ) -> Result<(), StoreError> {
-        let guard = self.polled().snapshot(session, installed).await?.digests;
-        let server = server::inspect(session, installed, &self.database.poller.replication).await?;
-        let examined = Digests { audit: Some(findings), server: Some(digest(&server.risks)), ..guard };
-        self.database.poller.record_examined(&self.names.boundary, examined);
-        examination.server = server.identity;
-        examination.not_durable = server.not_durable;
-        examination.limits = server.limits;
-        examination.notes.extend(server.notes.into_iter().chain(server.service_note));
-        if let Some(record) = &installed.record {
-            examination
-                .limits
-                .extend(roles_in_use::check(session, template, &self.spec, record).await?.limit);
-            examination.limits.extend(sharing::no_claim_seen(template, record));
-        }
-        examination.notes.extend(logins::note(session, self.mode, &self.spec, installed).await?);
-        Ok(())
-    }
-
-    async fn probe(
+    pub(super) async fn probe(
         &self,
         (target, since): (&ConnectionConfig, Instant),
         session: &Session,
@@ -389,7 +245,7 @@ impl Postgres {
 
     /// Applies `spec.epochFloor` of an external lock. Tokens acquired under an earlier floor become invalid,
     /// and an owner below the floor loses the fence. With keys, every owner does. Returns whether anything changed.
-    async fn raise_floor(
+    pub(super) async fn raise_floor(
         &self,
         session: &mut Session,
         record: &guard::FenceRecord,
@@ -428,68 +284,4 @@ impl Postgres {
             }
         }
     }
-}
-
-/// Ends an examination whose installation has failed, and names an extension or event trigger that may be the cause.
-async fn explain_failed_installation(
-    session: &Session,
-    template: &GuardTemplate,
-    installed: &guard::InstalledGuard,
-    error: ExamineError,
-    report: &mut Report,
-) -> Result<(), ExamineError> {
-    if let Some(cause) = hypertables::obstacle(template, &installed.tables) {
-        report.examination.unfinished = Some(cause);
-        (report.voids_proof, report.unproven_reason) = (true, Some(reason::NOT_SUPPORTED));
-        return Ok(());
-    }
-    match error {
-        ExamineError::Inconclusive(error @ StoreError::Refused(_))
-            if install::privilege_problems(session, installed)
-                .await
-                .is_ok_and(|missing| missing.is_empty()) =>
-        {
-            Err(event_triggers::explain(session, error).await.into())
-        }
-        error => Err(error),
-    }
-}
-
-/// Says what an earlier version's guard lacks, and how to upgrade it.
-fn earlier_version_note(template: &GuardTemplate) -> String {
-    let defect = match (template.version, template.epochs) {
-        (Version::Of5c6c9cb, Epochs::Database) => "cannot be opened and records no time of the last claim",
-        (Version::Of5c6c9cb, _) => {
-            "cannot be opened, records no time of the last claim and does not count writes from a snapshot older \
-             than their epoch"
-        }
-        _ if template.mode == GuardMode::Observe => {
-            "changes lastval() in the sessions whose writes it counts"
-        }
-        (_, Epochs::Operator) => "makes a takeover wait for more readers of its sequences",
-        (_, Epochs::Tokens) => "may terminate a transaction that has only read its sequences",
-        (_, Epochs::Database) => "refuses a snapshot that is older than its take with FL002 instead of 40001",
-    };
-    format!(
-        "the guard is from an earlier version, which {defect}: apply the output of `fencedlock guard print{}` again",
-        template.epochs.print_flag()
-    )
-}
-
-/// Adds the guard's hash, fence and refusal counts to `examination`.
-async fn record_guard_state(
-    session: &Session,
-    template: &GuardTemplate,
-    installed: &guard::InstalledGuard,
-    examination: &mut Examination,
-) -> Result<(), StoreError> {
-    let record = installed.record.as_ref();
-    examination.guard = installed.hash.clone().unwrap_or_default();
-    examination.fence = installed.fence(&template.names);
-    examination.refused_takes =
-        record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
-    examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
-    examination.last_refused =
-        observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
-    Ok(())
 }

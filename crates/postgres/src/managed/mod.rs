@@ -5,4 +5,5 @@ pub(crate) mod audit;
 pub(crate) mod backend;
 mod diagnosis;
 mod examination;
+mod examiner;
 mod opening;

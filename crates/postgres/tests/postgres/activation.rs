@@ -6,7 +6,7 @@ use fencedlock_core::{
 };
 use fencedlock_store::{Activation, Backend, ExamineRequest, Fence};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, activate, claim, examine, sqlstate, text, until},
 };
 
@@ -277,7 +277,7 @@ async fn a_blocking_prepared_transaction_is_reported_by_name() {
         };
         assert!(blocker.contains(&format!("{gid:?}")) && blocker.contains("ROLLBACK PREPARED"), "{blocker}");
     }
-    assert!(examine(&boundary).await.notes.iter().any(|note| note.contains("max_prepared_transactions")));
+    assert!(examine(&boundary).await.notes().iter().any(|note| note.contains("max_prepared_transactions")));
     db.admin.batch_execute(&format!("rollback prepared '{gid}'")).await.unwrap();
     assert_eq!(activate(&boundary, 8, "b").await, Activation::Activated);
 }

@@ -2,12 +2,9 @@
 
 use fencedlock_core::api::GuardMode;
 use fencedlock_postgres::Postgres;
-use fencedlock_store::{
-    ExamineRequest,
-    proof::{Examination, conclude},
-};
+use fencedlock_store::{Examination, ExamineRequest, proof::conclude};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -16,16 +13,16 @@ use serde_json::json;
 async fn enforcing(db: &Db) -> Postgres {
     let boundary = db.boundary(GuardMode::Enforce);
     let examined = examine(&boundary).await;
-    assert_eq!((&examined.bypasses[..], examined.guard_altered), (&[][..], None), "no initial findings");
+    assert_eq!((&examined.bypasses()[..], examined.guard_altered()), (&[][..], None), "no initial findings");
     boundary
 }
 
 /// Returns the bypass messages, prefixed with `W` if a writer can use the bypass.
 fn bypass_messages(examined: &Examination) -> Vec<String> {
     examined
-        .bypasses
+        .bypasses()
         .iter()
-        .map(|bypass| format!("{}{}", if bypass.by_writer { "W " } else { "" }, bypass.text))
+        .map(|bypass| format!("{}{}", if bypass.is_writer_bypass() { "W " } else { "" }, bypass.message))
         .collect()
 }
 
@@ -72,16 +69,16 @@ async fn an_altered_guard_is_reported_and_then_repaired() {
         db.admin.batch_execute(&sql).await.unwrap();
         let found = examine(&boundary).await;
         let altered =
-            found.guard_altered.clone().unwrap_or_else(|| panic!("{sql}: no alteration was reported"));
+            found.guard_altered().clone().unwrap_or_else(|| panic!("{sql}: no alteration was reported"));
         assert!(altered.contains(expected), "{sql}: {altered}");
         assert!(!is_proven(&found) && found.answers.is_none(), "{sql}");
         let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
-        assert!(evidence.guard_altered.is_some());
+        assert!(evidence.guard_altered().is_some());
         let repaired = boundary
             .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
             .await
             .unwrap();
-        assert!(repaired.guard_altered.is_none() && is_proven(&repaired), "{sql}: {repaired:?}");
+        assert!(repaired.guard_altered().is_none() && is_proven(&repaired), "{sql}: {repaired:?}");
         assert_eq!(stale_write(&db).await, "FL002", "{sql}");
         assert_eq!(repaired.fence.unwrap().epoch.get(), 7, "{sql}: the fence stays");
     }
@@ -210,19 +207,19 @@ async fn writer_bypasses_are_reported() {
             bypass_messages(&found).into_iter().filter(|text| text.starts_with("W ")).collect();
         assert!(named.iter().any(|text| text.contains(word)), "{sql}: {:?}", bypass_messages(&found));
         let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
-        assert!(evidence.writer_bypass.is_some() && proven.is_none(), "{sql}");
+        assert!(evidence.writer_bypass().is_some() && proven.is_none(), "{sql}");
         // Exempting a writer does not suppress its bypass.
         let mut exempting = db.spec();
         exempting["exemptRoles"] = json!([{"role": db.writer, "reason": "r"}]);
         let exempting = db.declared(exempting, GuardMode::Enforce, 1);
-        assert!(examine(&exempting).await.bypasses.iter().any(|bypass| bypass.by_writer), "{sql}");
+        assert!(examine(&exempting).await.bypasses().iter().any(|bypass| bypass.is_writer_bypass()), "{sql}");
         db.admin.batch_execute(&fill(undo)).await.unwrap_or_else(|error| panic!("{undo}: {error:?}"));
         let clean = examine(&boundary).await;
         assert!(
             bypass_messages(&clean).is_empty() && is_proven(&clean),
             "{undo}: {:?} {:?}",
             bypass_messages(&clean),
-            clean.guard_altered
+            clean.guard_altered()
         );
     }
 }
@@ -247,7 +244,7 @@ async fn bypasses_of_other_roles_are_reported_unless_exempt() {
     assert!(texts.len() == 1 && texts[0].contains(&format!("role {dba:?} owns table public.t")), "{texts:?}");
     assert!(texts[0].contains("exemptRoles"), "{texts:?}");
     let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
-    assert!(evidence.bypass.is_some() && evidence.writer_bypass.is_none() && proven.is_none());
+    assert!(evidence.bypass().is_some() && evidence.writer_bypass().is_none() && proven.is_none());
     for exempt in [&dba, &db.owner] {
         let mut spec = db.spec();
         spec["exemptRoles"] = json!([{"role": exempt, "reason": "break-glass"}]);
@@ -289,7 +286,7 @@ async fn a_partition_that_came_later_is_guarded() {
         .unwrap();
     let quiet = examine(&boundary).await;
     assert!(
-        quiet.guard_altered.is_none() && bypass_messages(&quiet).is_empty() && is_proven(&quiet),
+        quiet.guard_altered().is_none() && bypass_messages(&quiet).is_empty() && is_proven(&quiet),
         "{:?}",
         bypass_messages(&quiet)
     );
@@ -458,9 +455,9 @@ async fn a_finding_is_not_lost_in_an_error() {
         bypass_messages(&found)
     );
     assert!(
-        found.unfinished.as_ref().is_some_and(|message| message.contains("cannot install the guard")),
+        found.unfinished().as_ref().is_some_and(|message| message.contains("cannot install the guard")),
         "{:?}",
-        found.unfinished
+        found.unfinished()
     );
     busy.batch_execute("rollback").await.unwrap();
     let trigger =
@@ -473,7 +470,7 @@ async fn a_finding_is_not_lost_in_an_error() {
         .await
         .unwrap();
     let found = examine(&boundary).await;
-    assert!(found.guard_altered.is_some_and(|text| text.contains("is disabled")));
+    assert!(found.guard_altered().is_some_and(|text| text.contains("is disabled")));
 }
 
 /// A writer that may only insert, delete or update one column is probed with that operation.
@@ -558,9 +555,9 @@ async fn many_roles_and_functions_are_examined_in_time() {
     let found = examine(&db.boundary(GuardMode::Enforce)).await;
     let functions = |by_writer| {
         found
-            .bypasses
+            .bypasses()
             .iter()
-            .filter(|found| found.by_writer == by_writer && found.text.contains("definer_"))
+            .filter(|found| found.is_writer_bypass() == by_writer && found.message.contains("definer_"))
             .count()
     };
     assert_eq!((functions(true), functions(false)), (1, 99), "{:?}", bypass_messages(&found));
@@ -586,7 +583,7 @@ async fn a_table_owner_with_login_is_reported_with_fixes_that_disable_no_login()
     let boundary = db.declared(spec.clone(), GuardMode::Enforce, 1);
     let found = examine(&boundary).await;
     let (evidence, proven) = conclude(&found, None, Some(1), Timestamp::now());
-    let message = evidence.bypass.unwrap();
+    let message = evidence.bypass().unwrap();
     let fixes = format!(
         "accept it if you trust the role, as you would another lock's operator: spec.postgres.exemptRoles: \
          [{{role: \"{0}\", reason: …}}]",

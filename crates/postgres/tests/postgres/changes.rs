@@ -9,7 +9,7 @@ use fencedlock_core::{
 };
 use fencedlock_store::{Activation, Backend, Change, ExamineError, ExamineRequest, MovedBy, Owner};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, examine, is_proven, sqlstate, text, until},
 };
 use fencedlock_testkit::TIMEOUT;
@@ -322,14 +322,16 @@ async fn a_nologin_role_is_a_bypass_while_it_has_a_session() {
         db.admin.batch_execute(&sql).await.unwrap();
         let session = db.session(&format!("{owner}_ci")).await;
         db.admin.batch_execute(&format!("alter role {owner}_ci nologin")).await.unwrap();
-        let bypasses = boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses;
+        let bypasses = boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses();
         assert!(
-            bypasses.iter().any(|bypass| bypass.text.contains(owner) && bypass.text.contains("terminate")),
+            bypasses
+                .iter()
+                .any(|bypass| bypass.message.contains(owner) && bypass.message.contains("terminate")),
             "{bypasses:?}"
         );
         drop(session);
         db.until_disconnected(&format!("{owner}_ci")).await;
-        assert_eq!(boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses, []);
+        assert_eq!(boundary.examine_now(&ExamineRequest::default()).await.unwrap().bypasses(), []);
     }
 }
 
@@ -357,7 +359,7 @@ async fn a_later_error_hides_no_finding() {
     app.db.admin.batch_execute(&sql).await.unwrap();
     let found =
         app.boundary(HELD, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
-    assert!(found.unfinished.is_some() && found.bypasses[0].text.contains("DELETE"), "{found:?}");
+    assert!(found.unfinished().is_some() && found.bypasses()[0].message.contains("DELETE"), "{found:?}");
 }
 
 #[tokio::test]

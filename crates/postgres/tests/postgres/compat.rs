@@ -14,7 +14,7 @@ use fencedlock_store::{
     Activation, Backend, Change, ConnectionSource, ExamineError, ExamineRequest, MovedBy,
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{self as pg, Db, activate, examine, is_proven, sqlstate, text, texts},
     stored_database::{self, SAME_TABLES, reapply_manual_guard, run_as_owner},
 };
@@ -130,7 +130,7 @@ async fn a_guard_keeps_refusing_during_an_in_place_upgrade() {
         assert_eq!(backend.observe().await.unwrap().fence.unwrap().epoch.get(), 2);
         assert_eq!(activate(&backend, 2, "web-b").await, Activation::Unchanged);
         assert_fenced("after an activation").await;
-        assert_eq!(examine(&backend).await.guard_altered, None, "an upgrade is not an alteration");
+        assert_eq!(examine(&backend).await.guard_altered(), None, "an upgrade is not an alteration");
         assert_fenced("after the upgrade").await;
         assert!(
             !is_next || text(&db.admin, "select count(*) > 0 from tried").await == "t",
@@ -193,7 +193,7 @@ async fn an_earlier_manual_guard_without_keys_voids_the_proof() {
         let backend = Guard::load(&stored, "stock-db").backend(&db, "looker");
         let cause = match backend.report(&ExamineRequest::default()).await {
             Err(ExamineError::VoidsProof(cause)) => cause.to_string(),
-            Ok(report) if report.voids_proof => report.examination.unfinished.unwrap(),
+            Ok(report) if report.voids_proof => report.unfinished().unwrap(),
             other => panic!("{}: {other:#?}", stored.version),
         };
         assert!(cause.contains("snapshot is older") && cause.contains("guard print"), "{cause}");
@@ -242,7 +242,7 @@ async fn while_writing(clients: &[(&Client, &str)], write: &str, upgrade: impl F
 async fn is_proven_as_earlier_version(backend: &Postgres, request: &ExamineRequest) -> bool {
     let examined = backend.examine_now(request).await.unwrap();
     assert!(is_proven(&examined), "{examined:#?}");
-    examined.notes.iter().any(|note| note.contains("earlier version"))
+    examined.notes().iter().any(|note| note.contains("earlier version"))
 }
 
 /// A manually installed guard keeps its proof until the script is applied again, or the operator may upgrade it.
@@ -359,7 +359,7 @@ async fn an_observing_guard_keeps_counting() {
         let write = "update reports set figures = figures";
         assert_eq!(sqlstate(&former, write).await, "ok");
         let examined = examine(&guard.backend(&db, "operator")).await;
-        assert_eq!((examined.guard_altered, examined.refused), (None, Some(1)));
+        assert_eq!((examined.guard_altered(), examined.refused), (None, Some(1)));
         assert_eq!(examined.fence.unwrap().epoch.get(), 2);
         guard.declared.spec.mode = Some(GuardMode::Enforce);
         guard.declared.metadata.generation = Some(2);

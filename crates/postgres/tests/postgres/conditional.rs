@@ -6,12 +6,13 @@ use fencedlock_core::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_postgres::{BoundaryRef, Conditional};
+use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
-    ConnectionSource, ExamineRequest, Owner,
-    proof::{Bypass, Examination, Outcome, Probe, ProbeFailure, conclude},
+    ConnectionSource, Examination, ExamineRequest, Owner,
+    proof::{Outcome, Probe, ProbeFailure, conclude},
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, POLL_PERIOD, Server, is_proven, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -107,7 +108,7 @@ impl App {
 
 fn failures(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
     let answers =
-        examined.answers.as_ref().unwrap_or_else(|| panic!("no probe ran: {:?}", examined.unfinished));
+        examined.answers.as_ref().unwrap_or_else(|| panic!("no probe ran: {:?}", examined.unfinished()));
     let failed = |probe| match answers.of(probe) {
         Some(Outcome::Failed(failure_kind, detail)) => Some((probe, *failure_kind, detail.clone())),
         _ => None,
@@ -117,7 +118,7 @@ fn failures(examined: &Examination) -> Vec<(Probe, ProbeFailure, String)> {
 
 /// The limits that the verdict names.
 fn limits(examined: &Examination) -> Vec<LimitName> {
-    let mut names: Vec<_> = examined.limits.iter().map(|limit| limit.name).collect();
+    let mut names: Vec<_> = examined.limits().iter().map(|limit| limit.limit_name().unwrap()).collect();
     let outcomes = fencedlock_store::proof::outcomes(examined);
     names.extend(outcomes.into_iter().filter_map(|(_, _, limit)| limit));
     names.sort_unstable();
@@ -146,7 +147,7 @@ async fn correct_statements_are_proven_unmodified() {
             Vec::<&_>::new()
         );
         assert_eq!(
-            (examined.bypasses.as_slice(), examined.not_durable.as_deref()),
+            (examined.bypasses().as_slice(), examined.not_durable().as_deref()),
             (&[][..], None),
             "{statement}"
         );
@@ -242,7 +243,7 @@ async fn each_statement_defect_is_reported_by_name() {
         );
         let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
         assert!(proven.is_none(), "{statement}");
-        assert_eq!(evidence.stale_accepted.is_some(), failure == accepted, "{statement}: {evidence:?}");
+        assert_eq!(evidence.stale_accepted().is_some(), failure == accepted, "{statement}: {evidence:?}");
         assert_eq!(app.real_row().await, "real 0", "{statement}");
     }
 }
@@ -295,8 +296,8 @@ async fn a_zero_padded_text_column_is_inconclusive() {
     );
     let examined = app.examine(&statement, WritesPerEpoch::Once).await;
     let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
-    assert_eq!((evidence.stale_accepted, proven.is_none()), (None, true), "{:?}", failures(&examined));
-    let detail = examined.unfinished.unwrap();
+    assert_eq!((evidence.stale_accepted(), proven.is_none()), (None, true), "{:?}", failures(&examined));
+    let detail = examined.unfinished().unwrap();
     assert!(detail.contains("padded to one width") && detail.contains("make last_fence bigint"), "{detail}");
 }
 
@@ -355,7 +356,7 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
                         !is_proven(&examined) && failures_or_none(&examined).is_empty(),
                         "{sql}: {examined:?}"
                     );
-                    examined.unfinished.unwrap_or_else(|| panic!("{sql}: {:?}", examined.answers))
+                    examined.unfinished().unwrap_or_else(|| panic!("{sql}: {:?}", examined.answers))
                 }
                 Err(error) => error.to_string(),
             };
@@ -389,7 +390,7 @@ async fn a_statement_with_possible_side_effects_is_never_run() {
     let examined =
         app.declared(spec, WritesPerEpoch::Once).examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(!is_proven(&examined));
-    let detail = examined.unfinished.unwrap();
+    let detail = examined.unfinished().unwrap();
     assert!(detail.contains("unique index"), "{detail}");
     assert_eq!(
         text(&app.db.admin, "select sum(last_fence) from pairs").await,
@@ -428,7 +429,7 @@ async fn a_wrong_declaration_is_named_by_its_field() {
                 Ok(examined) => {
                     assert!(!is_proven(&examined), "{expected}");
                     let (evidence, _) = conclude(&examined, None, Some(1), Timestamp::now());
-                    evidence.unfinished.or_else(|| Some(evidence.inconclusive?.message)).unwrap()
+                    evidence.unfinished().or_else(|| evidence.inconclusive()).unwrap()
                 }
                 Err(error) => error.to_string(),
             };
@@ -538,19 +539,20 @@ async fn every_other_write_path_is_named() {
             sql.replace("OTHER", &other).replace("APP", &app.db.writer).replace("OWNER", &app.db.owner)
         };
         let before = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(before.bypasses.is_empty() && is_proven(&before), "{sql}: {:?}", before.bypasses);
+        assert!(before.bypasses().is_empty() && is_proven(&before), "{sql}: {:?}", before.bypasses());
         app.db.admin.batch_execute(&named(sql)).await.unwrap();
         let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-        let is_expected = |bypass: &Bypass| {
-            bypass.by_writer == by_writer && words.iter().all(|word| bypass.text.contains(&named(word)))
+        let is_expected = |bypass: &Finding| {
+            bypass.is_writer_bypass() == by_writer
+                && words.iter().all(|word| bypass.message.contains(&named(word)))
         };
-        assert!(found.bypasses.iter().any(is_expected), "{sql}: {:?}", found.bypasses);
+        assert!(found.bypasses().iter().any(is_expected), "{sql}: {:?}", found.bypasses());
         let (evidence, _) = conclude(&found, None, Some(1), Timestamp::now());
-        assert_eq!(evidence.writer_bypass.is_some(), by_writer, "{sql}: {evidence:?}");
-        assert!(evidence.writer_bypass.or(evidence.bypass).is_some(), "{sql}");
+        assert_eq!(evidence.writer_bypass().is_some(), by_writer, "{sql}: {evidence:?}");
+        assert!(evidence.writer_bypass().or_else(|| evidence.bypass()).is_some(), "{sql}");
         app.db.admin.batch_execute(&named(undo)).await.unwrap();
         let after = app.examine(ONCE, WritesPerEpoch::Once).await;
-        assert!(after.bypasses.is_empty(), "{undo}: {:?}", after.bypasses);
+        assert!(after.bypasses().is_empty(), "{undo}: {:?}", after.bypasses());
         app.db.admin.batch_execute(&format!("drop owned by {other}; drop role {other}")).await.unwrap();
     }
 }
@@ -585,7 +587,7 @@ async fn a_migration_voids_the_proof() {
     }
     app.db.admin.batch_execute("alter table report set unlogged").await.unwrap();
     let found = app.examine(ONCE, WritesPerEpoch::Once).await;
-    assert!(found.not_durable.as_ref().is_some_and(|detail| detail.contains("UNLOGGED")), "{found:?}");
+    assert!(found.not_durable().as_ref().is_some_and(|detail| detail.contains("UNLOGGED")), "{found:?}");
     app.db
         .admin
         .batch_execute(&format!(
@@ -596,7 +598,7 @@ async fn a_migration_voids_the_proof() {
         .unwrap();
     let found = app.examine(ONCE, WritesPerEpoch::Once).await;
     assert!(
-        found.not_durable.as_ref().is_some_and(|detail| detail.contains("synchronous_commit")),
+        found.not_durable().as_ref().is_some_and(|detail| detail.contains("synchronous_commit")),
         "{found:?}"
     );
 }
@@ -683,7 +685,7 @@ async fn row_dependent_fencing_is_not_proven() {
                 .iter()
                 .all(|(probe, ..)| *probe == Probe::EnormousRefused || *probe == Probe::NobodyRefused)
     );
-    let detail = examined.unfinished.unwrap();
+    let detail = examined.unfinished().unwrap();
     assert!(
         detail.contains("AND last_fence < $3")
             && detail.contains("spec.postgres.conditionalUpdate.statement"),
@@ -707,7 +709,7 @@ async fn row_dependent_fencing_is_not_proven() {
             .unwrap();
         let examined = app.examine(ONCE, WritesPerEpoch::Once).await;
         assert!(!is_proven(&examined), "{body}");
-        assert!(examined.unfinished.unwrap().contains("trigger forget"), "{body}");
+        assert!(examined.unfinished().unwrap().contains("trigger forget"), "{body}");
     }
 }
 
@@ -770,7 +772,7 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
     let before = text(&app.db.admin, state).await;
     let examined = examine(ONCE).await;
     assert!(is_proven(&examined), "{examined:?}");
-    assert!(examined.notes.iter().any(|note| note.contains("copy of the table")), "{:?}", examined.notes);
+    assert!(examined.notes().iter().any(|note| note.contains("copy of the table")), "{:?}", examined.notes());
     let found = failures(&examine(&ONCE.replace(", last_fence = $3", "")).await);
     assert!(found.iter().any(|(_, _, detail)| detail.starts_with("FenceNotStored")), "{found:?}");
     let upsert = "insert into report (id, payload, last_fence) values ($1, $2, $3) on conflict (id) do \
@@ -784,7 +786,7 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
     assert_eq!(text(&app.db.admin, left).await, "0");
 
     // Statements that reach outside the copy, and table features that the copy would lack.
-    let message = examine(&ONCE.replace(" report", " public.report")).await.unfinished.unwrap();
+    let message = examine(&ONCE.replace(" report", " public.report")).await.unfinished().unwrap();
     assert!(message.contains("canaryKey") && message.contains("would write to the real table"), "{message}");
     assert_eq!(text(&app.db.admin, state).await, before);
     for (sql, undo, expected) in [
@@ -827,7 +829,7 @@ async fn a_table_copy_is_probed_only_if_it_is_equivalent() {
         ),
     ] {
         app.db.admin.batch_execute(sql).await.unwrap();
-        let message = examine(ONCE).await.unfinished.unwrap_or_else(|| panic!("{sql}: the probes ran"));
+        let message = examine(ONCE).await.unfinished().unwrap_or_else(|| panic!("{sql}: the probes ran"));
         assert!(message.contains(expected) && message.contains("canaryKey"), "{sql}: {message}");
         assert_eq!(text(&app.db.admin, left).await, "0", "{sql}");
         app.db.admin.batch_execute(undo).await.unwrap();

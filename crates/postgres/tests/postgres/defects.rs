@@ -2,7 +2,10 @@
 
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::proof::{Outcome, Probe, ProbeFailure, conclude};
-use fencedlock_test_servers::postgres::{Db, activate, examine};
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{Db, activate, examine},
+};
 use k8s_openapi::jiff::Timestamp;
 
 pub const TAKE_LOCK: &str = "lock table only @schema@.@fence@ in row share mode;";
@@ -86,7 +89,7 @@ async fn each_defect_is_found_by_its_probe() {
         );
         let (evidence, proven) = conclude(&examined, None, Some(1), Timestamp::now());
         assert_eq!(proven, None, "{name}");
-        assert_eq!(evidence.stale_accepted.is_some(), failure == accepted, "{name}: {evidence:?}");
+        assert_eq!(evidence.stale_accepted().is_some(), failure == accepted, "{name}: {evidence:?}");
     }
 }
 

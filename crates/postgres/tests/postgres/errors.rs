@@ -7,7 +7,7 @@ use fencedlock_core::api::{GuardMode, PostgresBoundary};
 use fencedlock_postgres::{BoundaryRef, Postgres};
 use fencedlock_store::{Backend, ConnectionSource, ExamineRequest, StoreError};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, texts},
 };
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ fn boundary(url: &str, authorities: Option<Vec<u8>>, spec: Value) -> Postgres {
 
 async fn error(url: &str, spec: Value) -> StoreError {
     match boundary(url, None, spec).examine_now(&ExamineRequest::default()).await {
-        Ok(examined) => StoreError::refused(examined.unfinished.expect("the examination is unfinished")),
+        Ok(examined) => StoreError::refused(examined.unfinished().expect("the examination is unfinished")),
         Err(error) => error,
     }
 }

@@ -13,7 +13,7 @@ use fencedlock_core::api::GuardMode;
 use fencedlock_postgres::Postgres;
 use fencedlock_store::{Activation, Backend, ExamineRequest, Urgency};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
 };
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
@@ -252,12 +252,12 @@ async fn a_connection_that_died_during_an_examination_does_not_keep_the_canary_l
 async fn an_open_session_does_not_hide_a_changed_default() {
     let db = Db::new().await;
     let boundary = db.fenced(1, "a").await;
-    assert_eq!(examine(&boundary).await.not_durable, None);
+    assert_eq!(examine(&boundary).await.not_durable(), None);
     db.admin
         .batch_execute(&format!("alter database {} set synchronous_commit = off", db.name))
         .await
         .unwrap();
-    assert!(examine(&boundary).await.not_durable.is_some());
+    assert!(examine(&boundary).await.not_durable().is_some());
 }
 
 #[tokio::test]
@@ -345,7 +345,7 @@ async fn the_checks_leave_a_first_installation_to_the_queued_examinations_but_mi
 
     activate(&boundary, 1, "a").await;
     assert_eq!(changes_after_a_check().await, 1, "an examination is queued");
-    assert!(is_proven(&running.pop().unwrap().await.unwrap().examination));
+    assert!(is_proven(&running.pop().unwrap().await.unwrap()));
     assert_eq!(changes_after_a_check().await, 1, "the examination has evaluated the installation");
     db.admin.batch_execute("alter table t disable trigger user").await.unwrap();
     assert!(changes_after_a_check().await > 1, "the disabled trigger");

@@ -9,7 +9,7 @@ use fencedlock_store::{
     proof::{Outcome, Probe, conclude},
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, activate, claim, examine, sqlstate, text},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -26,7 +26,7 @@ async fn a_guard_is_installed_and_proven_without_a_superuser() {
         assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{probe}");
     }
     assert_eq!(
-        (&examined.bypasses[..], examined.guard_altered.as_ref(), examined.not_durable.as_ref()),
+        (&examined.bypasses()[..], examined.guard_altered().as_ref(), examined.not_durable().as_ref()),
         (&[][..], None, None)
     );
     let (observed, proven) = conclude(&examined, None, Some(1), Timestamp::now());
@@ -264,14 +264,14 @@ async fn two_locks_in_one_transaction_and_none_on_one_table() {
     }
     assert_eq!(text(&db.admin, "select count(*) from u").await, "2");
     let third = db.named_boundary("db-3", "third", db.spec(), GuardMode::Enforce, 1);
-    let shared = examine(&third).await.shared.expect("the conflicting guard is reported");
+    let shared = examine(&third).await.shared().expect("the conflicting guard is reported");
     assert!(
         shared.contains("\"team/db\"") && shared.contains("\"team/writer\"") && shared.contains("public.t"),
         "{shared}"
     );
     let same_lock = db.named_boundary("db-4", "writer", db.spec(), GuardMode::Enforce, 1);
-    assert_eq!(examine(&same_lock).await.shared, None, "another boundary of the same lock");
-    assert_eq!(examine(&first).await.shared, None);
+    assert_eq!(examine(&same_lock).await.shared(), None, "another boundary of the same lock");
+    assert_eq!(examine(&first).await.shared(), None);
 }
 
 /// Returns the name prefix of the database objects of boundary `team/db`.
@@ -356,11 +356,11 @@ async fn a_server_that_hides_its_timeline_is_proven() {
     let before = examine(&boundary).await;
     db.admin.batch_execute("revoke execute on function pg_current_wal_lsn() from public").await.unwrap();
     let examined = examine(&boundary).await;
-    assert!(conclude(&examined, None, Some(1), Timestamp::now()).1.is_some(), "{:?}", examined.unfinished);
+    assert!(conclude(&examined, None, Some(1), Timestamp::now()).1.is_some(), "{:?}", examined.unfinished());
     assert!(
-        examined.notes.iter().any(|note| note.contains("does not expose its timeline")),
+        examined.notes().iter().any(|note| note.contains("does not expose its timeline")),
         "{:?}",
-        examined.notes
+        examined.notes()
     );
     assert_eq!(examined.server, before.server, "the control file has the same timeline");
     db.admin.batch_execute("revoke execute on function pg_control_checkpoint() from public").await.unwrap();
@@ -433,7 +433,7 @@ async fn observing_counts_and_enforcing_leaves_no_window() {
     assert!(error.contains("cannot install the guard"), "{error}");
     stale.batch_execute("commit").await.unwrap();
     let proven = examine(&enforcing).await;
-    assert_eq!(proven.guard_altered, None, "a mode change is not an alteration");
+    assert_eq!(proven.guard_altered(), None, "a mode change is not an alteration");
     assert!(conclude(&proven, None, Some(2), Timestamp::now()).1.is_some());
     assert_eq!(sqlstate(&stale, "update t set v = v").await, "FL002");
     assert_eq!(proven.fence.unwrap().epoch.get(), 8, "the fence stays");
@@ -497,7 +497,7 @@ async fn another_login_of_the_operator_is_an_upgrade() {
     let other = Db { operator: next, ..db };
     let boundary = other.boundary(GuardMode::Enforce);
     let examined = examine(&boundary).await;
-    assert_eq!(examined.guard_altered, None);
+    assert_eq!(examined.guard_altered(), None);
     assert_eq!(examined.refused, Some(0), "the new role's probes are not counted");
     assert_eq!(examined.fence.unwrap().epoch.get(), 7);
 }

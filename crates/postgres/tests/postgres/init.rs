@@ -4,7 +4,7 @@
 use std::{fs, process::Command};
 
 use fencedlock_core::api::GuardMode;
-use fencedlock_test_servers::{BackendExt, postgres::*};
+use fencedlock_test_servers::{BackendExt, FindingsExt, postgres::*};
 use fencedlock_testkit::{program, repository};
 use serde_json::{Value, json};
 
@@ -96,13 +96,13 @@ async fn the_operator_never_becomes_an_administrator_and_every_grant_is_listed()
     };
     let boundary = db.declared(spec.clone(), GuardMode::Enforce, 1);
     activate(&boundary, 1, "a").await;
-    assert!(!examine(&boundary).await.bypasses.is_empty());
+    assert!(!examine(&boundary).await.bypasses().is_empty());
     let revoke = checklist
         .lines()
         .find_map(|line| Some(line.split_once("GRANT ALL, and could bypass the guard. Run: ")?.1));
     db.admin.batch_execute(revoke.expect(&checklist)).await.unwrap();
     let examined = examine(&boundary).await;
-    assert!(is_proven(&examined) && examined.bypasses.is_empty(), "{examined:#?}");
+    assert!(is_proven(&examined) && examined.bypasses().is_empty(), "{examined:#?}");
 
     // A later migration of the administrator adds a table.
     db.admin

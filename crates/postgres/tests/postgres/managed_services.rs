@@ -1,9 +1,9 @@
 //! Managed services and extensions, imitated with their roles, settings and functions (docs/managed-databases.md).
 
 use fencedlock_core::api::{GuardMode, LimitName, WritesPerEpoch};
-use fencedlock_store::{Backend, ExamineRequest, Report};
+use fencedlock_store::{Backend, ExamineRequest};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, is_proven, sqlstate},
 };
 use serde_json::json;
@@ -28,17 +28,17 @@ async fn each_service_works_or_is_named_with_a_remedy() {
 
 async fn neon(server: &Server) {
     let world = World::on(server).await;
-    assert!(world.examine().await.not_durable.unwrap().starts_with("fsync"));
+    assert!(world.examine().await.not_durable().unwrap().starts_with("fsync"));
     world.admin("create role neon_superuser").await;
     let examined = world.examine().await;
-    assert!(is_proven(&examined) && examined.not_durable.is_none(), "{examined:#?}");
-    assert!(examined.notes.concat().contains("Neon cannot pause"), "{examined:#?}");
+    assert!(is_proven(&examined) && examined.not_durable().is_none(), "{examined:#?}");
+    assert!(examined.notes().concat().contains("Neon cannot pause"), "{examined:#?}");
     assert_eq!(limits(&examined), [LimitName::FailoverMayForget, LimitName::NoClaimSeen]);
-    assert!(examined.limits[0].detail.starts_with("fsync is off"));
+    assert!(examined.limits()[0].message.starts_with("fsync is off"));
 
     // The user can change this one.
     world.admin("alter role OPERATOR set synchronous_commit = off").await;
-    assert!(world.examine().await.not_durable.unwrap().starts_with("synchronous_commit"));
+    assert!(world.examine().await.not_durable().unwrap().starts_with("synchronous_commit"));
     world.admin("drop role neon_superuser").await;
 }
 
@@ -63,7 +63,7 @@ async fn rds_with_iam(server: &Server) {
         .await;
     let examined = world.declare("writerRoles", json!([format!("{}_writer", world.db.writer)])).await;
     assert!(
-        is_proven(&examined) && examined.notes.concat().contains("Aurora Serverless cannot pause"),
+        is_proven(&examined) && examined.notes().concat().contains("Aurora Serverless cannot pause"),
         "{examined:#?}"
     );
     assert_eq!(world.admin("select pg_has_role('OPERATOR', 'rds_iam', 'MEMBER')").await, "f");
@@ -90,13 +90,16 @@ async fn supabase(server: &Server) {
         )
         .await;
     let report = world.report().await.unwrap();
-    let [bypass] = &report.examination.bypasses[..] else { panic!("{report:#?}") };
-    assert!(bypass.text.contains("TRIGGER on public.t") && bypass.text.contains("BYPASSRLS"), "{bypass:?}");
-    assert!(format!("{:?}", report.problems[0].fix).contains("authenticator"), "{report:#?}");
+    let [bypass] = &report.bypasses()[..] else { panic!("{report:#?}") };
+    assert!(
+        bypass.message.contains("TRIGGER on public.t") && bypass.message.contains("BYPASSRLS"),
+        "{bypass:?}"
+    );
+    assert!(format!("{:?}", report.findings.problems()[0].fix).contains("authenticator"), "{report:#?}");
     let examined =
         world.declare("exemptRoles", json!([{"role": "authenticator", "reason": "the Data API"}])).await;
     assert!(
-        is_proven(&examined) && examined.notes.concat().contains("refuses the writes of \"authenticator\""),
+        is_proven(&examined) && examined.notes().concat().contains("refuses the writes of \"authenticator\""),
         "{examined:#?}"
     );
 
@@ -155,10 +158,14 @@ async fn a_hypertable_is_not_supported_and_can_be_left_out() {
     for name in ["metrics", "*"] {
         world.spec["sharedTables"] = json!([{"schema": "public", "name": name}]);
         world.generation += 1;
-        let Report { examination, unproven_reason, voids_proof, .. } = world.report().await.unwrap();
-        assert_eq!((unproven_reason, voids_proof), (Some("NotSupported"), true), "{examination:#?}");
+        let examination = world.report().await.unwrap();
+        assert_eq!(
+            (examination.unproven_reason(), examination.voids_proof),
+            (Some("NotSupported"), true),
+            "{examination:#?}"
+        );
         assert!(
-            examination.unfinished.unwrap().contains("sharedTables[0] includes a TimescaleDB hypertable")
+            examination.unfinished().unwrap().contains("sharedTables[0] includes a TimescaleDB hypertable")
         );
     }
     let all_others = json!([{"schema": "public", "name": "*", "except": ["metrics"]}]);
@@ -176,13 +183,13 @@ async fn an_event_trigger_that_breaks_the_installation_or_the_probes_is_named() 
     assert!(error.contains("tables are frozen") && error.contains(HINT), "{error}");
     world.admin(&event_trigger("session_user <> 'OPERATOR'", forbid)).await;
     let examined = world.examine().await;
-    assert!(is_proven(&examined) && !examined.notes.concat().contains(HINT), "{examined:#?}");
+    assert!(is_proven(&examined) && !examined.notes().concat().contains(HINT), "{examined:#?}");
 
     let world = World::new().await;
     let secure = "execute format('alter table %s enable row level security', command.object_identity)";
     world.admin(&event_trigger("command_tag = 'CREATE TABLE'", secure)).await;
     let examined = world.examine().await;
-    assert!(!is_proven(&examined) && examined.notes.concat().contains(HINT), "{examined:#?}");
+    assert!(!is_proven(&examined) && examined.notes().concat().contains(HINT), "{examined:#?}");
     assert_owner_alone_writes(&world).await;
 
     let app = App::on(Server::shared(), "last_fence bigint not null default 0").await;
@@ -191,5 +198,5 @@ async fn an_event_trigger_that_breaks_the_installation_or_the_probes_is_named() 
     spec["conditionalUpdate"].as_object_mut().unwrap().remove("canaryKey");
     let examined =
         app.declared(spec, WritesPerEpoch::Many).examine_now(&ExamineRequest::default()).await.unwrap();
-    assert!(examined.unfinished.as_ref().is_some_and(|cause| cause.contains(HINT)), "{examined:#?}");
+    assert!(examined.unfinished().as_ref().is_some_and(|cause| cause.contains(HINT)), "{examined:#?}");
 }

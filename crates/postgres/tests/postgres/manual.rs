@@ -7,7 +7,10 @@ use std::{
 
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::{Activation, proof::conclude};
-use fencedlock_test_servers::postgres::{Db, activate, claim, connect, examine, sqlstate};
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{Db, activate, claim, connect, examine, sqlstate},
+};
 use fencedlock_testkit::program;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::json;
@@ -65,7 +68,7 @@ async fn a_guard_is_installed_and_removed_manually() {
         }
         let boundary = db.declared(postgres, mode, 4);
         let examined = examine(&boundary).await;
-        assert_eq!((examined.guard_altered.as_ref(), &examined.bypasses[..]), (None, &[][..]));
+        assert_eq!((examined.guard_altered().as_ref(), &examined.bypasses()[..]), (None, &[][..]));
         assert_eq!(
             conclude(&examined, None, Some(4), Timestamp::now()).1.is_some(),
             mode == GuardMode::Enforce,

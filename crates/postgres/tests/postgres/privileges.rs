@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::api::WritesPerEpoch;
 use fencedlock_test_servers::{
-    BackendExt, follower,
+    BackendExt, FindingsExt, follower,
     postgres::{Server, examine, is_proven, text},
 };
 use fencedlock_testkit::TIMEOUT;
@@ -216,5 +216,5 @@ async fn a_privilege_that_returns_after_an_examination_is_followed() {
     assert!(is_proven(&examine(&boundary).await));
     world.admin("grant trigger on t to APP").await;
     next_change().await;
-    assert_eq!(examine(&boundary).await.bypasses.len(), 1);
+    assert_eq!(examine(&boundary).await.bypasses().len(), 1);
 }

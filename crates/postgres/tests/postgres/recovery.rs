@@ -10,7 +10,7 @@ use fencedlock_store::{
     proof::{Proven, conclude},
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, connect, examine, sqlstate, text, until},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -42,13 +42,13 @@ async fn an_activation_survives_a_crash_with_asynchronous_commits() {
     }
     let after = examine(&boundary).await;
     assert_eq!(before.void(Some(1), &after.guard, &after.server), None, "the same server");
-    let reason = after.not_durable.expect("the durability problem is reported");
+    let reason = after.not_durable().expect("the durability problem is reported");
     assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
 async fn proven_but_not_durable(boundary: &Postgres) -> Proven {
     let examined = examine(boundary).await;
-    assert!(examined.not_durable.is_some());
+    assert!(examined.not_durable().is_some());
     conclude(&examined, None, Some(1), Timestamp::now()).1.unwrap()
 }
 
@@ -59,13 +59,13 @@ async fn non_durable_settings_are_reported() {
         let db = Db::on(&server).await;
         let reason = examine(&db.boundary(GuardMode::Enforce))
             .await
-            .not_durable
+            .not_durable()
             .expect("the durability problem is reported");
         assert!(reason.contains(word), "{reason}");
     }
     let db = Db::new().await;
     let boundary = db.boundary(GuardMode::Enforce);
-    assert_eq!(examine(&boundary).await.not_durable, None);
+    assert_eq!(examine(&boundary).await.not_durable(), None);
     let fence = text(
         &db.admin,
         "select format('%I.%I', 'fencedlock', relname) from pg_class where relkind = 'r' and relname like \
@@ -73,7 +73,7 @@ async fn non_durable_settings_are_reported() {
     )
     .await;
     db.admin.batch_execute(&format!("alter table {fence} set unlogged")).await.unwrap();
-    let reason = examine(&boundary).await.not_durable.expect("the durability problem is reported");
+    let reason = examine(&boundary).await.not_durable().expect("the durability problem is reported");
     assert!(reason.contains("UNLOGGED"), "{reason}");
     db.admin
         .batch_execute(&format!(
@@ -82,7 +82,7 @@ async fn non_durable_settings_are_reported() {
         ))
         .await
         .unwrap();
-    let reason = examine(&boundary).await.not_durable.expect("the durability problem is reported");
+    let reason = examine(&boundary).await.not_durable().expect("the durability problem is reported");
     assert!(reason.contains("synchronous_commit"), "{reason}");
 }
 
@@ -98,11 +98,11 @@ async fn a_failover_that_lost_the_last_activation_is_detected() {
     let ready = server.command(&format!("standby {}", standby.display()));
     let port: u16 = ready.strip_prefix("ready ").unwrap().parse().unwrap();
     until(&db.admin, "select count(*) from pg_stat_replication where state = 'streaming'", "1").await;
-    let limits = examine(&boundary).await.limits;
-    assert_eq!(limits[0].name, LimitName::FailoverMayForget);
-    assert!(limits[0].detail.contains("asynchronous"), "{limits:?}");
+    let limits = examine(&boundary).await.limits();
+    assert_eq!(limits[0].limit_name().unwrap(), LimitName::FailoverMayForget);
+    assert!(limits[0].message.contains("asynchronous"), "{limits:?}");
     db.admin.batch_execute("select pg_create_physical_replication_slot('far')").await.unwrap();
-    let both: Vec<_> = examine(&boundary).await.limits.iter().map(|limit| limit.detail.clone()).collect();
+    let both: Vec<_> = examine(&boundary).await.limits().iter().map(|limit| limit.message.clone()).collect();
     assert!(both[0].contains("\"far\" is disconnected"), "an inactive slot is reported: {both:?}");
     db.admin.batch_execute("select pg_drop_replication_slot('far')").await.unwrap();
     let to_standby = Db {
@@ -243,7 +243,11 @@ async fn a_restored_dump_voids_the_proof() {
         .examine_now(&ExamineRequest { repair: true, is_known: true, ..ExamineRequest::default() })
         .await
         .unwrap();
-    assert!(conclude(&repaired, None, Some(1), Timestamp::now()).1.is_some(), "{:?}", repaired.guard_altered);
+    assert!(
+        conclude(&repaired, None, Some(1), Timestamp::now()).1.is_some(),
+        "{:?}",
+        repaired.guard_altered()
+    );
     assert_eq!(activate(&boundary, 9, "b").await, Activation::Activated);
     assert_eq!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "FL002");
 }
@@ -261,7 +265,7 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
     // examination.
     let known =
         boundary.examine_now(&ExamineRequest { is_known: true, ..ExamineRequest::default() }).await.unwrap();
-    assert!(known.guard_altered.is_some_and(|text| text.contains("is missing from this database")));
+    assert!(known.guard_altered().is_some_and(|text| text.contains("is missing from this database")));
     let found = boundary
         .examine_now(&ExamineRequest { is_known: true, repair: true, ..ExamineRequest::default() })
         .await

@@ -7,8 +7,9 @@ use std::{
 
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::Backend;
-use fencedlock_test_servers::postgres::{
-    Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until,
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
 };
 
 use crate::changes::Follower;
@@ -25,7 +26,7 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
     db.admin.batch_execute(&grant).await.unwrap();
     let boundary = db.fenced(7, "a").await;
     let limits =
-        async || examine(&boundary).await.limits.into_iter().map(|limit| limit.detail).collect::<Vec<_>>();
+        async || examine(&boundary).await.limits().into_iter().map(|limit| limit.message).collect::<Vec<_>>();
 
     // A logical decoding consumer and a throttled base backup.
     db.admin
@@ -109,9 +110,9 @@ async fn a_standby_that_must_have_the_last_activation_is_no_limit() {
         server.command("reload");
         until(&db.admin, "show synchronous_standby_names", names).await;
         until(&db.admin, "select sync_state from pg_stat_replication", "quorum").await;
-        let limits = examine(&db.boundary(GuardMode::Enforce)).await.limits;
+        let limits = examine(&db.boundary(GuardMode::Enforce)).await.limits();
         assert_eq!(limits.len(), usize::from(is_limit), "{names}: {limits:?}");
-        assert!(limits.iter().all(|limit| limit.detail.contains("failoverQuorum")), "{limits:?}");
+        assert!(limits.iter().all(|limit| limit.message.contains("failoverQuorum")), "{limits:?}");
     }
 }
 
@@ -130,7 +131,7 @@ async fn a_subscriber_that_has_not_taken_its_slot_yet_is_no_standby() {
             .spawn()
             .unwrap();
         until(&db.admin, "select count(*) from pg_stat_replication where state = 'startup'", "1").await;
-        assert_eq!(examine(&boundary).await.limits.len(), limits, "replication={replication}");
+        assert_eq!(examine(&boundary).await.limits().len(), limits, "replication={replication}");
         client.kill().unwrap();
         client.wait().unwrap();
         until(&db.admin, "select count(*) from pg_stat_replication", "0").await;
@@ -158,7 +159,7 @@ async fn a_fallback_to_asynchronous_replication_is_noticed_between_examinations(
     // The poll's own reading counts, in case the standby is gone before the examination starts.
     let (_, polled) = boundary.replication_after(since).pop().unwrap();
     assert!(polled.is_at_risk && polled.standbys == ["walreceiver"], "{polled:?}");
-    assert!(examine(&boundary).await.limits[0].detail.contains("is asynchronous"));
+    assert!(examine(&boundary).await.limits()[0].message.contains("is asynchronous"));
 }
 
 /// Logical replication applies the initial copy, later rows and a TRUNCATE to a guarded table. The boundary
@@ -178,11 +179,11 @@ async fn subscription_writes_succeed_and_are_reported_as_a_bypass() {
         from.admin.batch_execute("truncate t; insert into t values (9, 'after')").await.unwrap();
         until(&to.admin, "select string_agg(v, ',') from t", "after").await;
         let found = examine(&boundary).await;
-        let messages: Vec<_> = found
-            .bypasses
+        let bypasses = found.bypasses();
+        let messages: Vec<_> = bypasses
             .iter()
-            .filter(|bypass| bypass.by_writer)
-            .map(|bypass| bypass.text.as_str())
+            .filter(|bypass| bypass.is_writer_bypass())
+            .map(|bypass| bypass.message.as_str())
             .collect();
         assert!(
             messages
@@ -260,7 +261,7 @@ async fn the_table_owner_can_still_dump_the_database() {
         let boundary = db.declared(spec.clone(), mode, generation);
         activate(&boundary, 7, "a").await;
         let found = examine(&boundary).await;
-        assert_eq!((dump(), &found.bypasses[..]), ((true, true, String::new()), &[][..]), "{mode:?}");
+        assert_eq!((dump(), &found.bypasses()[..]), ((true, true, String::new()), &[][..]), "{mode:?}");
     }
     let owner = connect(&db.url(&db.owner)).await;
     let fence = text(

@@ -15,11 +15,12 @@ use std::{
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_postgres::remove;
 use fencedlock_store::{
-    Activation, ConnectionSource,
-    proof::{Examination, Outcome, Probe},
+    Activation, ConnectionSource, Examination,
+    proof::{Outcome, Probe},
 };
-use fencedlock_test_servers::postgres::{
-    Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until,
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
 };
 use fencedlock_testkit::repository;
 use serde_json::{Value, json};
@@ -108,9 +109,9 @@ async fn replicated() {
             .await
             .run_lifecycle()
             .await
-            .limits
+            .limits()
             .iter()
-            .map(|limit| limit.name)
+            .map(|limit| limit.limit_name().unwrap())
             .collect::<Vec<_>>()
     };
 
@@ -151,7 +152,7 @@ async fn bypasses_of_newer_servers_are_reported() {
     ] {
         db.admin.batch_execute(&format!("grant {roles} to {} {how}", db.writer)).await.unwrap();
     }
-    assert_eq!(examine(&boundary).await.bypasses, []);
+    assert_eq!(examine(&boundary).await.bypasses(), []);
     for (sql, undo, expected) in [
         (
             "grant create on database DATABASE to APP",
@@ -175,9 +176,9 @@ async fn bypasses_of_newer_servers_are_reported() {
         db.admin.batch_execute(&fill(sql)).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
         let found = examine(&boundary).await;
         assert!(
-            found.bypasses.iter().any(|found| found.by_writer && found.text.contains(expected)),
+            found.bypasses().iter().any(|found| found.is_writer_bypass() && found.message.contains(expected)),
             "{sql}: {:?}",
-            found.bypasses
+            found.bypasses()
         );
         assert!(!is_proven(&found), "{sql}");
         db.admin.batch_execute(&fill(undo)).await.unwrap();
@@ -322,7 +323,7 @@ impl Installation {
         for probe in Probe::ALL {
             assert_eq!(answers.of(probe), Some(&Outcome::Passed), "{probe}");
         }
-        assert_eq!((&proof.bypasses[..], proof.not_durable.as_ref()), (&[][..], None));
+        assert_eq!((&proof.bypasses()[..], proof.not_durable().as_ref()), (&[][..], None));
         assert!(is_proven(&proof), "{proof:?}");
 
         let old = db.session_with_claim(&claim(7, "a")).await;
@@ -343,11 +344,11 @@ impl Installation {
         let mut without_exemption = self.spec();
         without_exemption["exemptRoles"].as_array_mut().unwrap().pop();
         db.admin.batch_execute(&format!("grant trigger on t to {}", db.writer)).await.unwrap();
-        let found = examine(&db.declared(without_exemption, GuardMode::Enforce, 1)).await.bypasses;
+        let found = examine(&db.declared(without_exemption, GuardMode::Enforce, 1)).await.bypasses();
         let named = |role: &str, by_writer| {
-            found
-                .iter()
-                .any(|found| found.by_writer == by_writer && found.text.contains(&format!("role {role:?}")))
+            found.iter().any(|found| {
+                found.is_writer_bypass() == by_writer && found.message.contains(&format!("role {role:?}"))
+            })
         };
         assert!(found.len() == 2 && named(administrator, false) && named(&db.writer, true), "{found:?}");
 

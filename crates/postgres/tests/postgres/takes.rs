@@ -7,11 +7,11 @@ use fencedlock_core::{
 };
 use fencedlock_postgres::{Postgres, remove};
 use fencedlock_store::{
-    Activation, ConnectionSource, ExamineRequest, Fence, MovedBy,
-    proof::{Examination, Outcome, Probe, ProbeFailure},
+    Activation, ConnectionSource, Examination, ExamineRequest, Fence, MovedBy,
+    proof::{Outcome, Probe, ProbeFailure},
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, activate, claim, is_proven, sqlstate, text, until},
 };
 use tokio_postgres::Client;
@@ -65,7 +65,7 @@ async fn the_highest_token_takes_the_fence_and_lower_ones_are_refused() {
     let (_db, boundary, app) = guarded("2s").await;
     assert_eq!(text(&app, "select fencedlock.floor('team/writer')").await, "0");
     let examined = examine_external(&boundary, 0).await;
-    assert_eq!(examined.bypasses, [], "a writer's privilege to take the fence is not a bypass");
+    assert_eq!(examined.bypasses(), [], "a writer's privilege to take the fence is not a bypass");
     assert_eq!(write(&app, &claim(1, "a")).await, "FL002", "the fence has no owner");
     assert_eq!(take(&app, 0, "281474976710657", "a").await, "FL003", "the first token is bounded too");
     assert_eq!(take(&app, 0, "41", "a").await, claim(41, "a"));

@@ -3,7 +3,7 @@
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_store::ExamineRequest;
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, activate, claim, examine, sqlstate, text},
 };
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ async fn with_exempt_owner() -> (Db, Value) {
 /// Examines with a new backend, as a restarted operator does.
 async fn is_limited(db: &Db, spec: &Value) -> bool {
     let examined = examine(&db.declared(spec.clone(), GuardMode::Enforce, 1)).await;
-    examined.limits.iter().any(|limit| limit.name == LimitName::WriterNotSeen)
+    examined.limits().iter().any(|limit| limit.limit_name().unwrap() == LimitName::WriterNotSeen)
 }
 
 /// A job that connects, writes and disconnects between two examinations.
@@ -127,5 +127,5 @@ async fn writes_beyond_sixteen_pairs_count_in_the_total() {
         .await
         .unwrap();
     let report = boundary.report(&ExamineRequest::default()).await.unwrap();
-    assert_eq!((report.examination.refused, report.observed_writers.len()), (Some(20), 16));
+    assert_eq!((report.refused, report.observed_writers.len()), (Some(20), 16));
 }

@@ -6,7 +6,7 @@ use fencedlock_core::{
     api::LimitName,
     util::text::{examples, shorten},
 };
-use fencedlock_store::proof::{Bypass, NamedLimit};
+use fencedlock_rules::finding::{Finding, Subject};
 
 use super::{
     acl::{AclUser, Command, Selector},
@@ -123,20 +123,21 @@ fn allowed(user: &AclUser, commands: &[&Command]) -> Vec<String> {
 }
 
 /// The limit for an exempt `default` user that can write. Without a password that user is a bypass instead.
-pub(crate) fn default_user_limit(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> Option<NamedLimit> {
+pub(crate) fn default_user_limit(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> Option<Finding> {
     let applies = exempt.contains("default")
         && users.iter().any(|user| user.name == "default" && !user.is_passwordless);
-    applies.then(|| NamedLimit {
-        name: LimitName::DefaultUserExempt,
-        detail: "spec.redis.exemptUsers lists \"default\", so a former owner that logs in with the shared \
+    applies.then(|| {
+        Finding::limit(
+            LimitName::DefaultUserExempt,
+            "spec.redis.exemptUsers lists \"default\", so a former owner that logs in with the shared \
                  password is not fenced: give other clients their own users, and revoke the write \
-                 permissions of \"default\""
-            .to_owned(),
+                 permissions of \"default\"",
+        )
     })
 }
 
 /// Returns the bypasses among the users, and a message if another lock's owner may write the keys.
-pub(crate) fn findings(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> (Vec<Bypass>, Option<String>) {
+pub(crate) fn findings(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> (Vec<Finding>, Option<String>) {
     let (managed, others): (Vec<_>, Vec<_>) = users.iter().partition(|user| is_managed(&user.name));
     let shared = managed.iter().find(|user| !user.keys.is_empty()).map(|user| {
         format!(
@@ -156,7 +157,7 @@ pub(crate) fn findings(users: &[UserPermissions], exempt: &BTreeSet<&str>) -> (V
 /// The maximum number of permissions in one list of a message.
 const MAX_LISTED: usize = 3;
 
-fn bypass(user: &UserPermissions) -> Bypass {
+fn bypass(user: &UserPermissions) -> Finding {
     let listed = |all: &[String]| {
         let first: Vec<_> = all.iter().take(MAX_LISTED).map(|item| shorten(item, 40)).collect();
         examples(&first, all.len(), usize::MAX)
@@ -183,14 +184,12 @@ fn bypass(user: &UserPermissions) -> Bypass {
     } else {
         ""
     };
-    Bypass {
-        by_writer: is_shared_login,
-        text: format!(
-            "user {name:?}{state} may {permissions}, {consequence}: {fix} with ACL SETUSER on every \
+    let message = format!(
+        "user {name:?}{state} may {permissions}, {consequence}: {fix} with ACL SETUSER on every \
              node{caution}{}",
-            if is_shared_login { "" } else { ", or list it in spec.redis.exemptUsers with a reason" }
-        ),
-    }
+        if is_shared_login { "" } else { ", or list it in spec.redis.exemptUsers with a reason" }
+    );
+    Finding::bypass(is_shared_login, message).about(Subject::Account(name.clone()))
 }
 
 #[cfg(test)]
@@ -207,11 +206,11 @@ mod tests {
         let all = [user("default"), user("dba"), user("report"), user("fl.n.other.3")];
         let (bypasses, shared) = findings(&all, &["dba", "default"].into());
         assert!(shared.unwrap().contains("fl.n.other.3"));
-        assert_eq!(bypasses.iter().map(|bypass| bypass.by_writer).collect::<Vec<_>>(), [false]);
+        assert_eq!(bypasses.iter().map(Finding::is_writer_bypass).collect::<Vec<_>>(), [false]);
         let open = UserPermissions { is_passwordless: true, ..user("default") };
         let (bypasses, _) = findings(&[open], &["default"].into());
         assert!(
-            bypasses[0].by_writer && bypasses[0].text.contains("every former owner"),
+            bypasses[0].is_writer_bypass() && bypasses[0].message.contains("every former owner"),
             "a user without a password cannot be exempt"
         );
     }

@@ -5,9 +5,12 @@ use fencedlock_core::api::{
     LimitName,
 };
 use fencedlock_store::{Backend, ExamineError};
-use fencedlock_test_servers::redis::{
-    Server, activate, boundary_with, connect, connect_as_owner, examine, is_proven, password, reply_to,
-    report, wait_for_reply,
+use fencedlock_test_servers::{
+    FindingsExt,
+    redis::{
+        Server, activate, boundary_with, connect, connect_as_owner, examine, is_proven, password, reply_to,
+        report, wait_for_reply,
+    },
 };
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
@@ -32,7 +35,7 @@ async fn a_disabled_user_counts_while_it_is_connected() {
         let examination = examine(&boundary, 7, "a").await;
         assert!(
             !is_proven(&examination)
-                && examination.bypasses[0].text.contains(&format!("CLIENT KILL USER {user:?}")),
+                && examination.bypasses()[0].message.contains(&format!("CLIENT KILL USER {user:?}")),
             "{examination:?}"
         );
         server.query(&format!("CLIENT KILL USER {user}")).await;
@@ -52,7 +55,7 @@ async fn a_tcp_probe_is_no_bypass_but_a_silent_old_connection_is() {
     };
     let old = open_socket().await;
     server.query("ACL SETUSER default off ~* +@all").await;
-    assert_eq!(examine(&boundary, 7, "a").await.bypasses.len(), 1);
+    assert_eq!(examine(&boundary, 7, "a").await.bypasses().len(), 1);
     drop(old);
 
     let probe = open_socket().await;
@@ -72,7 +75,7 @@ async fn a_server_that_takes_no_writes_does_not_void_the_proof() {
     for setting in ["maxmemory", "min-replicas-to-write"] {
         assert_eq!(server.query(&format!("CONFIG SET {setting} 1")).await, "OK");
         let examination = examine(&boundary, 7, "a").await;
-        assert!(examination.unfinished.is_some() && !is_proven(&examination), "{examination:?}");
+        assert!(examination.unfinished().is_some() && !is_proven(&examination), "{examination:?}");
         server.query(&format!("CONFIG SET {setting} 0")).await;
     }
 }
@@ -88,12 +91,12 @@ async fn an_exempt_default_user_is_a_limit_while_it_can_write() {
         Enforce,
     );
     activate(&boundary, 7, "a").await;
-    assert_eq!(examine(&boundary, 7, "a").await.limits, []);
+    assert_eq!(examine(&boundary, 7, "a").await.limits(), []);
     server.query("ACL SETUSER default >shared ~* +@all").await;
     let examination = examine(&boundary, 7, "a").await;
     assert!(is_proven(&examination), "{examination:?}");
     assert_eq!(
-        examination.limits.iter().map(|limit| limit.name).collect::<Vec<_>>(),
+        examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
         [LimitName::DefaultUserExempt]
     );
 }
@@ -125,9 +128,9 @@ async fn subcommands_aliases_and_renamed_commands_are_found() {
         let examination = examine(&boundary, 7, "a").await;
         assert_eq!(is_proven(&examination), expected.is_none(), "{root}: {examination:?}");
         assert!(
-            expected.is_none_or(|text| examination.bypasses[0].text.contains(text)),
+            expected.is_none_or(|text| examination.bypasses()[0].message.contains(text)),
             "{root}: {:?}",
-            examination.bypasses
+            examination.bypasses()
         );
     }
 }
@@ -185,7 +188,7 @@ async fn a_replica_that_cannot_be_audited_is_a_limit() {
     let (boundary, since) = (primary.boundary(Enforce), std::time::Instant::now());
     let examination = examine(&boundary, 7, "a").await;
     assert_eq!(
-        examination.limits.iter().map(|limit| limit.name).collect::<Vec<_>>(),
+        examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
         [LimitName::FailoverMayForget]
     );
     let (_, reading) = boundary.replication_after(since).pop().unwrap();

@@ -9,7 +9,7 @@ use fencedlock_core::{
 use fencedlock_redis::{Redis, RedisBoundaryRef, Template};
 use fencedlock_store::{Activation, Backend, Change, ConnectionSource};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     redis::{
         Follower, Server, activate, as_owner, connect_as_owner, examine, fleet_boundary, is_proven, password,
         reply_to, wait_for_reply,
@@ -134,19 +134,21 @@ async fn a_cluster_is_examined_as_a_whole() {
     activate(&guard, 7, "a").await;
     let examination = examine(&guard, 7, "a").await;
     assert!(
-        is_proven(&examination) && examination.limits.is_empty() && examination.bypasses.is_empty(),
+        is_proven(&examination) && examination.limits().is_empty() && examination.bypasses().is_empty(),
         "{examination:?}"
     );
     // The keys migrate while idle, then another owner takes over.
     reshard(&first, &second).await;
     activate(&guard, 8, "b").await;
     let examination = examine(&guard, 8, "b").await;
-    assert!(is_proven(&examination) && examination.guard_altered.is_none(), "{examination:?}");
+    assert!(is_proven(&examination) && examination.guard_altered().is_none(), "{examination:?}");
     reshard(&second, &first).await;
     activate(&guard, 8, "b").await;
     // The keys may migrate to any node.
     second.query("ACL SETUSER shop on >shop ~* +@all -@admin").await;
-    assert!(examine(&guard, 8, "b").await.bypasses.iter().any(|bypass| bypass.text.contains("\"shop\"")));
+    assert!(
+        examine(&guard, 8, "b").await.bypasses().iter().any(|bypass| bypass.message.contains("\"shop\""))
+    );
 
     let error =
         boundary(&first, "redis", "ledger:*").activate_now(&as_owner(7, "a")).await.unwrap_err().to_string();
@@ -158,7 +160,7 @@ async fn a_cluster_is_examined_as_a_whole() {
     second.kill();
     let examination = examine(&guard, 8, "b").await;
     assert!(
-        examination.limits.iter().any(|limit| limit.name == LimitName::FailoverMayForget),
+        examination.limits().iter().any(|limit| limit.limit_name().unwrap() == LimitName::FailoverMayForget),
         "{examination:?}"
     );
 }

@@ -9,7 +9,7 @@ use fencedlock_store::{
     proof::{Outcome, Probe, ProbeFailure, outcomes},
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     redis::{
         Server, activate, as_owner, boundary_at, connect, examine, is_proven, password, reply_to, users,
     },
@@ -49,7 +49,7 @@ async fn a_proof_finds_each_defect() {
             matches!(outcome, Outcome::Failed(ProbeFailure::Accepted, _)) && Some(*name) == probe
         };
         let is_detected = probe.map_or_else(
-            || examination.bypasses.iter().any(|bypass| bypass.text.contains("fl.team.ledger.7")),
+            || examination.bypasses().iter().any(|bypass| bypass.message.contains("fl.team.ledger.7")),
             |_| outcomes(&examination).iter().any(failed),
         );
         assert!(!is_proven(&examination) && is_detected, "{label}: {:#?}", outcomes(&examination));

@@ -5,7 +5,7 @@ use fencedlock_core::api::{GuardMode::Enforce, LimitName};
 use fencedlock_redis::Template;
 use fencedlock_store::{Activation, Backend, Change};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     redis::{
         Server, activate, boundary_at, connect, connect_as_owner, examine, is_proven, password, reply_to,
         wait_for_reply,
@@ -39,8 +39,11 @@ async fn a_server_that_is_promoted_knows_no_former_owner() {
         );
         // An unreachable node may return with any former owner's user.
         replica.kill();
-        let limits = examine(&boundary, 42, "b").await.limits;
-        assert!(limits.is_empty() || limits[0].name == LimitName::FailoverMayForget, "{limits:?}");
+        let limits = examine(&boundary, 42, "b").await.limits();
+        assert!(
+            limits.is_empty() || limits[0].limit_name().unwrap() == LimitName::FailoverMayForget,
+            "{limits:?}"
+        );
     }
 }
 
@@ -103,7 +106,7 @@ async fn owner_continues_after_a_sentinel_failover() {
     );
     let examination = examine(&boundary, 42, "b").await;
     assert!(
-        examination.limits.iter().any(|limit| limit.name == LimitName::FailoverMayForget),
+        examination.limits().iter().any(|limit| limit.limit_name().unwrap() == LimitName::FailoverMayForget),
         "the old primary is down: {examination:?}"
     );
     following.abort();

@@ -12,7 +12,7 @@ use fencedlock_core::{
 use fencedlock_redis::{Redis, RedisBoundaryRef};
 use fencedlock_store::{Activation, Backend, ConnectionSource, ExamineRequest, Owner};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     redis::{
         Server, activate, as_owner, boundary_at, connect, connect_as_owner, examine, is_proven, password,
         reply_to,
@@ -92,11 +92,11 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
             .await
             .unwrap();
         let examination = examine(&boundary, 7, "a").await;
-        let message = examination.bypasses.first().map_or("", |bypass| &bypass.text);
+        let message = examination.bypasses().first().map(|bypass| bypass.message.clone()).unwrap_or_default();
         assert!(
-            examination.bypasses.len() == usize::from(is_bypass) && message.contains(expected),
+            examination.bypasses().len() == usize::from(is_bypass) && message.contains(expected),
             "{rules}: {:?}",
-            examination.bypasses
+            examination.bypasses()
         );
         assert_eq!(is_proven(&examination), !is_bypass, "{rules}");
     }
@@ -104,9 +104,10 @@ async fn proof_is_complete_and_a_bypass_voids_it() {
     server.query("ACL SETUSER default nopass ~* +@all").await;
     let examination = examine(&boundary, 7, "a").await;
     assert!(
-        examination.bypasses[0].by_writer && examination.bypasses[0].text.contains("every former owner"),
+        examination.bypasses()[0].is_writer_bypass()
+            && examination.bypasses()[0].message.contains("every former owner"),
         "{:?}",
-        examination.bypasses
+        examination.bypasses()
     );
 }
 
@@ -123,7 +124,7 @@ async fn altered_users_are_reported_and_repaired() {
     ] {
         server.query(change).await;
         let examination = examine(&boundary, 7, "a").await;
-        let message = examination.guard_altered.as_deref().unwrap_or_default();
+        let message = examination.guard_altered().unwrap_or_default();
         assert!(message.contains(expected) && !is_proven(&examination), "{change}: {message}");
         let request = ExamineRequest {
             repair: true,
@@ -207,9 +208,9 @@ async fn conflicting_boundaries_are_reported() {
     let second = server.named_boundary("second", "ledger", Enforce);
     let error = second.activate_now(&as_owner(7, "a")).await.unwrap_err();
     assert!(error.to_string().contains("write boundary \"redis\" of the same lock"), "{error}");
-    assert!(examine(&second, 7, "a").await.shared.unwrap().contains("\"redis\""));
+    assert!(examine(&second, 7, "a").await.shared().unwrap().contains("\"redis\""));
     activate(&server.named_boundary("third", "other", Enforce), 3, "b").await;
-    assert!(examine(&boundary, 7, "a").await.shared.unwrap().contains("fl.team.other.3"));
+    assert!(examine(&boundary, 7, "a").await.shared().unwrap().contains("fl.team.other.3"));
 }
 
 /// A managed service that forbids creating users is reported, and delays no grant in mode Observe.
@@ -226,7 +227,7 @@ async fn server_without_user_management_cannot_enforce() {
         for mode in [Observe, Enforce] {
             let examination = examine(&boundary(mode), 7, "a").await;
             assert_eq!(
-                examination.limits.iter().map(|limit| limit.name).collect::<Vec<_>>(),
+                examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect::<Vec<_>>(),
                 [LimitName::CannotEnforce],
                 "{examination:?}"
             );

@@ -7,7 +7,7 @@ use fencedlock_core::api::GuardMode::{Enforce, Observe};
 use fencedlock_redis::{Redis, Template};
 use fencedlock_store::{Activation, Change, ExamineError};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     redis::{
         Follower, Server, activate, as_owner, connect, connect_as_owner, examine, is_proven, password,
         reply_to, report, users, wait_for_reply,
@@ -58,7 +58,7 @@ async fn a_server_is_not_durable_exactly_if_a_restart_drops_its_transactions() {
         assert!(is_kept || !is_safe, "{default}");
         assert!(is_proven(&examined), "{default}: {examined:#?}");
         let remedy =
-            examined.not_durable.is_some_and(|risk| risk.contains("ACL SETUSER default off ~* &* +@all"));
+            examined.not_durable().is_some_and(|risk| risk.contains("ACL SETUSER default off ~* &* +@all"));
         assert_eq!(remedy, !is_kept, "{default}");
     }
 }
@@ -88,7 +88,7 @@ async fn assert_durable_takeover(server: &mut Server, boundary: &Redis) {
     assert_eq!(server.write(&password("b"), 42).await, "OK");
     let examination = examine(boundary, 42, "b").await;
     assert!(
-        is_proven(&examination) && examination.not_durable.is_none() && examination.limits.is_empty(),
+        is_proven(&examination) && examination.not_durable().is_none() && examination.limits().is_empty(),
         "{examination:?}"
     );
     server.restart();
@@ -145,7 +145,7 @@ async fn a_saved_owner_that_cannot_be_removed_is_reported_until_the_clean_up() {
         let before = config(&server);
         assert_eq!(activate(&boundary, 42, "b").await, Activation::Activated);
         server.query("FLUSHALL").await;
-        let risk = examine(&boundary, 42, "b").await.not_durable.unwrap();
+        let risk = examine(&boundary, 42, "b").await.not_durable().unwrap();
         assert!(risk.contains(cause) && risk.contains("\"user fl.\""), "{risk}");
         assert_eq!(config(&server), before);
         server.restart();
@@ -169,7 +169,7 @@ async fn a_saved_owner_on_a_replica_is_reported() {
     let examination = examine(&boundary, 42, "b").await;
     assert!(
         examination
-            .not_durable
+            .not_durable()
             .as_ref()
             .is_some_and(|risk| risk.starts_with(&format!("127.0.0.1:{}", replica.port))),
         "{examination:?}"
@@ -198,10 +198,10 @@ async fn owners_start_with_a_read_only_aclfile_or_without_config() {
 async fn a_read_only_aclfile_that_contains_an_owner_is_reported() {
     let mut server = Server::start(&[]);
     restart_with_read_only_aclfile(&mut server, &format!("{}user {}\n", users(), first_owner()));
-    assert!(examine(&server.boundary(Observe), 41, "a").await.notes.concat().contains("needs ACL SAVE"));
+    assert!(examine(&server.boundary(Observe), 41, "a").await.notes().concat().contains("needs ACL SAVE"));
     let boundary = server.boundary(Enforce);
     assert!(boundary.activate_now(&as_owner(42, "b")).await.is_err());
-    assert!(examine(&boundary, 42, "b").await.not_durable.unwrap().contains("aclfile"));
+    assert!(examine(&boundary, 42, "b").await.not_durable().unwrap().contains("aclfile"));
 }
 
 #[tokio::test]
@@ -209,7 +209,7 @@ async fn observe_reports_what_enforce_would_lack() {
     let mut server = Server::start(&[&users(), &format!("user {}", first_owner())]);
     restart_with_module(&mut server);
     let boundary = server.boundary(Observe);
-    assert!(examine(&boundary, 41, "a").await.notes.concat().contains("FenceNotDurable"));
+    assert!(examine(&boundary, 41, "a").await.notes().concat().contains("FenceNotDurable"));
     server.query("ACL SETUSER fencedlock -client|kill").await;
     let error = report(&boundary, 41, "a").await.unwrap_err().to_string();
     assert!(error.contains("client|kill"), "{error}");
@@ -229,7 +229,7 @@ async fn a_restart_that_removes_the_operator_voids_the_proof() {
     let boundary = server.boundary(Enforce);
     let examination = examine(&boundary, 7, "a").await;
     assert!(
-        is_proven(&examination) && examination.notes.concat().contains("a restart undoes ACL SETUSER"),
+        is_proven(&examination) && examination.notes().concat().contains("a restart undoes ACL SETUSER"),
         "{examination:?}"
     );
     let mut follower = Follower::start(&boundary).await;
@@ -251,7 +251,7 @@ async fn a_changed_user_triggers_an_examination() {
     for change in [first_owner().as_str(), "fencedlock resetpass >changed"] {
         server.query(&format!("ACL SETUSER {change}")).await;
         follower.wait_for(Change::Guard).await;
-        assert!(!report(&boundary, 42, "b").await.is_ok_and(|report| is_proven(&report.examination)));
+        assert!(!report(&boundary, 42, "b").await.is_ok_and(|report| is_proven(&report)));
     }
 }
 
@@ -294,7 +294,10 @@ async fn a_lost_fence_is_restored_without_disconnecting_the_owner() {
         assert_eq!(reply_to(&mut connection, "SET ledger:x 7").await, "OK", "{loss}");
     }
     let examination = examine(&boundary, 7, "a").await;
-    assert!(is_proven(&examination) && examination.notes.concat().contains("allkeys-lru"), "{examination:?}");
+    assert!(
+        is_proven(&examination) && examination.notes().concat().contains("allkeys-lru"),
+        "{examination:?}"
+    );
 }
 
 #[tokio::test]

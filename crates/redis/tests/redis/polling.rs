@@ -7,8 +7,9 @@ use fencedlock_store::{
     Backend,
     Change::{Guard, Unfenced},
 };
-use fencedlock_test_servers::redis::{
-    Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply,
+use fencedlock_test_servers::{
+    FindingsExt,
+    redis::{Follower, Server, activate, examine, fleet_boundary, is_proven, reply_to, wait_for_reply},
 };
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::future::join_all;
@@ -195,7 +196,7 @@ async fn simultaneous_takeovers_and_examinations_do_not_disturb_each_other() {
         examine(boundary, 8, "b").await
     };
     for examination in join_all(boundaries.iter().map(take_over)).await {
-        assert!(is_proven(&examination) && examination.shared.is_none(), "{examination:?}");
+        assert!(is_proven(&examination) && examination.shared().is_none(), "{examination:?}");
     }
     let reads = calls(&server.query("INFO commandstats").await, "command:");
     assert!((2..16).contains(&reads), "16 examinations read the server's commands {reads} times");

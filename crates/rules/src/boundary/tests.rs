@@ -2,6 +2,7 @@ use fencedlock_core::epoch::recorded::OwnerRecord;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::{finding::Finding, recorded_findings::from_status};
 
 pub(crate) const NOW: i64 = 1_800_000_000;
 
@@ -33,27 +34,48 @@ fn kubernetes(mode: &str, covers: &[&str]) -> WriteBoundarySpec {
     spec(&value)
 }
 
-fn passing_findings() -> BoundaryFindings {
+fn add(seen: &mut BoundaryEvidence, reason: Reason) {
+    seen.findings.push(Finding::new(reason, "x"));
+}
+
+fn passing_findings() -> BoundaryEvidence {
     let proof = ProofSummary {
         at: Timestamp::from_second(NOW - 10).unwrap(),
         contract: Contract::AfterActivation,
         void: None,
     };
-    BoundaryFindings {
+    BoundaryEvidence {
         proof: Some(proof),
         fence: Some((Epoch::FIRST, "a".into())),
         stands: true,
-        ..BoundaryFindings::default()
+        ..BoundaryEvidence::default()
     }
 }
 
 #[test]
 fn mode_observe_promises_nothing_and_is_never_violated() {
-    let finding = || Some("x".to_owned());
     for (findings, reason) in [
-        (BoundaryFindings { writer_bypass: finding(), ..passing_findings() }, reason::BYPASS_FOUND),
-        (BoundaryFindings { bypass: finding(), ..passing_findings() }, reason::BYPASS_FOUND),
-        (BoundaryFindings { guard_altered: finding(), ..passing_findings() }, reason::GUARD_ALTERED),
+        (
+            BoundaryEvidence {
+                findings: [Finding::new(Reason::WriterBypass, "x")].into_iter().collect(),
+                ..passing_findings()
+            },
+            reason::BYPASS_FOUND,
+        ),
+        (
+            BoundaryEvidence {
+                findings: [Finding::new(Reason::Bypass, "x")].into_iter().collect(),
+                ..passing_findings()
+            },
+            reason::BYPASS_FOUND,
+        ),
+        (
+            BoundaryEvidence {
+                findings: [Finding::new(Reason::GuardAltered, "x")].into_iter().collect(),
+                ..passing_findings()
+            },
+            reason::GUARD_ALTERED,
+        ),
     ] {
         let evidence = Evidence::Seen(Box::new(findings));
         let verdict = verdict_of(&kubernetes("Observe", &[]), &evidence, &LockState::by(None));
@@ -67,7 +89,7 @@ fn mode_observe_promises_nothing_and_is_never_violated() {
 fn fence_that_does_not_match_the_revocation_is_unproven() {
     let lock = LockState::Found { active: Some((Epoch::new(2).unwrap(), String::new())), vacant: None };
     let at = |epoch: u64, holder: &str| {
-        let findings = BoundaryFindings {
+        let findings = BoundaryEvidence {
             fence: Some((Epoch::new(epoch).unwrap(), holder.into())),
             ..passing_findings()
         };
@@ -88,7 +110,7 @@ fn fence_that_admits_an_earlier_owner_of_a_vacant_lock_is_unproven() {
         let fence = fence.map(|(epoch, holder)| (Epoch::new(epoch).unwrap(), holder.to_owned()));
         verdict_of(
             &kubernetes("Enforce", &[]),
-            &Evidence::Seen(Box::new(BoundaryFindings { fence, ..passing_findings() })),
+            &Evidence::Seen(Box::new(BoundaryEvidence { fence, ..passing_findings() })),
             &lock,
         )
     };
@@ -153,17 +175,14 @@ fn long_risk_acceptance_is_shortened_in_the_message() {
     accepted.reason = "r".repeat(1024);
     accepted.accepted_by = "b".repeat(253);
     spec.external.as_mut().unwrap().receiver = "c".repeat(253);
-    let evaluation = evaluate(
-        &BoundaryVerdictInput {
-            spec: &spec,
-            field_errors: &[],
-            target_shared: None,
-            lock: &owned(),
-            evidence: &Evidence::Unseen,
-            now: now(),
-        },
-        &[],
-    );
+    let evaluation = evaluate(&BoundaryVerdictInput {
+        spec: &spec,
+        field_errors: &[],
+        target_shared: None,
+        lock: &owned(),
+        evidence: &Evidence::Unseen,
+        now: now(),
+    });
     assert!(
         evaluation.message.len() < 400 && evaluation.message.contains("accepts that until"),
         "{}",
@@ -188,10 +207,14 @@ fn verdict_of(
     evidence: &Evidence,
     lock: &LockState,
 ) -> (BoundaryVerdict, &'static str) {
-    let evaluation = evaluate(
-        &BoundaryVerdictInput { spec, field_errors: &[], target_shared: None, lock, evidence, now: now() },
-        &[],
-    );
+    let evaluation = evaluate(&BoundaryVerdictInput {
+        spec,
+        field_errors: &[],
+        target_shared: None,
+        lock,
+        evidence,
+        now: now(),
+    });
     assert!(!evaluation.message.is_empty());
     (evaluation.verdict, evaluation.reason)
 }
@@ -228,17 +251,14 @@ fn an_external_receiver_is_never_proven() {
 #[test]
 fn verdict_expires_with_its_risk_acceptance() {
     let spec = external_spec(Some(NOW + 60));
-    let evaluation = evaluate(
-        &BoundaryVerdictInput {
-            spec: &spec,
-            field_errors: &[],
-            target_shared: None,
-            lock: &owned(),
-            evidence: &Evidence::Unseen,
-            now: now(),
-        },
-        &[],
-    );
+    let evaluation = evaluate(&BoundaryVerdictInput {
+        spec: &spec,
+        field_errors: &[],
+        target_shared: None,
+        lock: &owned(),
+        evidence: &Evidence::Unseen,
+        now: now(),
+    });
     assert_eq!(evaluation.until, Timestamp::from_second(NOW + 60).ok());
     assert!(evaluation.message.contains("mail-oncall") && evaluation.message.contains("mail.example"));
 }
@@ -255,23 +275,23 @@ fn missing_backend_is_reported_as_unproven() {
 #[test]
 fn each_finding_yields_its_boundary_verdict_and_reason() {
     use BoundaryVerdict::{Proven, RiskAccepted, Unproven, Violated};
-    type Row = (&'static str, fn(&mut BoundaryFindings), BoundaryVerdict, &'static str);
+    type Row = (&'static str, fn(&mut BoundaryEvidence), BoundaryVerdict, &'static str);
     let rows: &[Row] = &[
         ("nothing wrong", |_| {}, Proven, reason::ALL_PROBES_PASSED),
-        ("stale accepted", |s| s.stale_accepted = Some("x".into()), Violated, reason::PROBE_FAILED),
-        ("guard altered", |s| s.guard_altered = Some("x".into()), Violated, reason::GUARD_ALTERED),
-        ("writer bypass", |s| s.writer_bypass = Some("x".into()), Violated, reason::BYPASS_FOUND),
-        ("owner refused", |s| s.owner_refused = Some("x".into()), Unproven, reason::PROBE_FAILED),
+        ("stale accepted", |s| add(s, Reason::StaleWriteAccepted), Violated, reason::PROBE_FAILED),
+        ("guard altered", |s| add(s, Reason::GuardAltered), Violated, reason::GUARD_ALTERED),
+        ("writer bypass", |s| add(s, Reason::WriterBypass), Violated, reason::BYPASS_FOUND),
+        ("owner refused", |s| add(s, Reason::OwnerRefused), Unproven, reason::PROBE_FAILED),
         (
             "inconclusive, but a fresh proof exists",
-            |s| s.inconclusive = Some("x".to_owned().into()),
+            |s| s.findings.push(Finding::failed_check("x", None)),
             Proven,
             reason::ALL_PROBES_PASSED,
         ),
         (
             "inconclusive without a proof",
             |s| {
-                s.inconclusive = Some("x".to_owned().into());
+                s.findings.push(Finding::failed_check("x", None));
                 s.proof = None;
             },
             Unproven,
@@ -291,18 +311,23 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
             Proven,
             reason::ALL_PROBES_PASSED,
         ),
-        ("not durable", |s| s.not_durable = Some("x".into()), Unproven, reason::FENCE_NOT_DURABLE),
-        ("bypass", |s| s.bypass = Some("x".into()), Unproven, reason::BYPASS_FOUND),
-        ("limit", |s| s.limits = vec![LimitName::CreateNotFenced], Unproven, reason::LIMIT_NOT_ACCEPTED),
+        ("not durable", |s| add(s, Reason::NotDurable), Unproven, reason::FENCE_NOT_DURABLE),
+        ("bypass", |s| add(s, Reason::Bypass), Unproven, reason::BYPASS_FOUND),
+        (
+            "limit",
+            |s| add(s, Reason::Limit(LimitName::CreateNotFenced)),
+            Unproven,
+            reason::LIMIT_NOT_ACCEPTED,
+        ),
         (
             "an informational limit",
-            |s| s.limits = vec![LimitName::WholeObjectWritersRefused],
+            |s| add(s, Reason::Limit(LimitName::WholeObjectWritersRefused)),
             Proven,
             reason::ALL_PROBES_PASSED,
         ),
         (
             "an accepted limit",
-            |s| s.limits = vec![LimitName::ScaleNotFenced],
+            |s| add(s, Reason::Limit(LimitName::ScaleNotFenced)),
             RiskAccepted,
             reason::RISK_ACCEPTED,
         ),
@@ -341,29 +366,26 @@ fn each_finding_yields_its_boundary_verdict_and_reason() {
 fn enforce_is_recommended_only_once_the_guard_is_installed() {
     let evaluation = |evidence: Evidence| {
         let spec = kubernetes("Observe", &[]);
-        let evaluation = evaluate(
-            &BoundaryVerdictInput {
-                spec: &spec,
-                field_errors: &[],
-                target_shared: None,
-                lock: &owned(),
-                evidence: &evidence,
-                now: now(),
-            },
-            &[],
-        );
+        let evaluation = evaluate(&BoundaryVerdictInput {
+            spec: &spec,
+            field_errors: &[],
+            target_shared: None,
+            lock: &owned(),
+            evidence: &evidence,
+            now: now(),
+        });
         (evaluation.reason, evaluation.message.contains("to Enforce"), evaluation.message)
     };
-    let findings = |findings: BoundaryFindings| evaluation(Evidence::Seen(Box::new(findings)));
-    let (reason, advises, message) = findings(BoundaryFindings {
-        inconclusive: Some("there is no table public.bils".to_owned().into()),
-        ..BoundaryFindings::default()
+    let findings = |findings: BoundaryEvidence| evaluation(Evidence::Seen(Box::new(findings)));
+    let (reason, advises, message) = findings(BoundaryEvidence {
+        findings: [Finding::failed_check("there is no table public.bils", None)].into_iter().collect(),
+        ..BoundaryEvidence::default()
     });
     assert_eq!(
         (reason, advises, message.as_str()),
         (reason::INCONCLUSIVE, false, "there is no table public.bils")
     );
-    let (reason, advises, _) = findings(BoundaryFindings::default());
+    let (reason, advises, _) = findings(BoundaryEvidence::default());
     assert_eq!((reason, advises), (reason::PROOF_PENDING, false));
     let (reason, advises, _) = evaluation(Evidence::Unseen);
     assert_eq!((reason, advises), (reason::OBSERVING, false), "a manifest's database is not examined");
@@ -390,23 +412,20 @@ fn schema_error_or_shared_target_makes_the_boundary_invalid() {
         evidence: &Evidence::Unseen,
         now: now(),
     };
-    let evaluation = evaluate(&facts, &[]);
+    let evaluation = evaluate(&facts);
     assert_eq!(
         (evaluation.verdict, evaluation.reason, evaluation.message.as_str()),
         (BoundaryVerdict::Invalid, reason::FIELD_INVALID, "spec.type: is odd")
     );
     let evaluation =
-        evaluate(&BoundaryVerdictInput { field_errors: &[], target_shared: Some("other/db"), ..facts }, &[]);
+        evaluate(&BoundaryVerdictInput { field_errors: &[], target_shared: Some("other/db"), ..facts });
     assert_eq!((evaluation.verdict, evaluation.reason), (BoundaryVerdict::Invalid, reason::TARGET_SHARED));
 }
 
 /// Evaluates a proven boundary with limits, each with the detail `cause of LIMIT`.
 fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
-    let findings = BoundaryFindings { limits: limits.to_vec(), ..passing_findings() };
-    let details: Vec<_> = limits
-        .iter()
-        .map(|&name| Limit { name, detail: format!("cause of {name}"), accepted: false })
-        .collect();
+    let findings = limits.iter().map(|&name| Finding::limit(name, format!("cause of {name}"))).collect();
+    let findings = BoundaryEvidence { findings, ..passing_findings() };
     let facts = BoundaryVerdictInput {
         spec: &kubernetes("Enforce", covers),
         field_errors: &[],
@@ -415,7 +434,7 @@ fn with_limits(limits: &[LimitName], covers: &[&str]) -> BoundaryEvaluation {
         evidence: &Evidence::Seen(Box::new(findings)),
         now: now(),
     };
-    evaluate(&facts, &details)
+    evaluate(&facts)
 }
 
 #[test]

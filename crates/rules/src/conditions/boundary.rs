@@ -10,10 +10,11 @@ use fencedlock_core::{
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
-use super::facts::BoundaryFacts;
+use super::{facts::BoundaryFacts, orphans};
 use crate::{
     acceptance, boundary, evidence,
     evidence::{Evidence, LockState},
+    finding::Reason,
     lock::is_pending,
 };
 
@@ -120,7 +121,7 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
             let mut findings: Vec<_> =
                 kinds.into_iter().filter(|kind| !is_recorded(kind)).map(unknown).collect();
             if let Evidence::Seen(observed) = unseen
-                && let Some((reason, cause)) = observed.unproven_cause()
+                && let Some((reason, cause)) = observed.findings.unproven_cause()
                 && !matches!(reason, reason::SIDE_EFFECT_NOT_ACCEPTED | reason::RECOVERY_REQUIRED)
             {
                 findings.retain(|finding| finding.type_ != on_boundary::GUARD_INSTALLED);
@@ -134,40 +135,44 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
             return findings;
         }
     };
+    let findings = &observed.findings;
     let condition_for =
-        |kind, problem: Option<(&'static str, &String)>, good: (&'static str, &str)| match problem {
+        |kind, problem: Option<(&'static str, String)>, good: (&'static str, &str)| match problem {
             Some((reason, text)) => ConditionDraft::new(kind, false, reason, text),
             None => ConditionDraft::new(kind, true, good.0, good.1),
         };
-    let altered = observed.guard_altered.as_ref().map(|text| (reason::GUARD_ALTERED, text));
-    let shared = observed.shared.as_ref().map(|text| (reason::TARGET_SHARED, text));
-    let withheld = observed.unproven_cause().filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
+    let problem = |found, reason| Some((reason, findings.summary(found)?));
+    let defect = problem(&Reason::GuardAltered, reason::GUARD_ALTERED)
+        .or_else(|| problem(&Reason::TargetShared, reason::TARGET_SHARED));
+    let withheld = findings.unproven_cause().filter(|(cause, _)| *cause == reason::SIDE_EFFECT_NOT_ACCEPTED);
+    let unfinished = findings.unfinished().map(|finding| &finding.message);
     let mut installed = match (facts.is_conditional, facts.observes) {
         (true, _) => "the declared statement is the guard, and nothing has to be installed".to_owned(),
         (false, true) => "the guard is installed, and refuses no writes in mode Observe".to_owned(),
         (false, false) => "the guard is installed and unchanged".to_owned(),
     };
-    for note in facts.notes {
+    let orphans = orphans::note(findings, facts.type_);
+    for note in orphans.iter().chain(findings.all(&Reason::Note).map(|note| &note.message)) {
         installed = format!("{installed}; {note}");
     }
-    let bypass =
-        observed.writer_bypass.as_ref().or(observed.bypass.as_ref()).map(|text| (reason::BYPASS_FOUND, text));
-    let volatile = observed.not_durable.as_ref().map(|text| (reason::FENCE_NOT_DURABLE, text));
+    let bypass = problem(&Reason::WriterBypass, reason::BYPASS_FOUND)
+        .or_else(|| problem(&Reason::Bypass, reason::BYPASS_FOUND));
+    let volatile = problem(&Reason::NotDurable, reason::FENCE_NOT_DURABLE);
     let durable = if facts.is_conditional {
         "a fence counts only once its write is on disk"
     } else {
         "an activation counts only once it is on disk"
     };
     vec![
-        match &observed.unfinished {
+        match unfinished {
             _ if let Some((reason, cause)) = withheld => ConditionDraft::new(kinds[0], false, reason, cause),
-            Some(cause) if altered.or(shared).is_none() => {
+            Some(cause) if defect.is_none() => {
                 ConditionDraft::new(kinds[0], Truth::Unknown, reason::INCONCLUSIVE, cause)
             }
-            _ => condition_for(kinds[0], altered.or(shared), (reason::INSTALLED, &installed)),
+            _ => condition_for(kinds[0], defect, (reason::INSTALLED, &installed)),
         },
         if is_keyed { issues_epochs(observed) } else { activated(facts, observed) },
-        match &observed.unfinished {
+        match unfinished {
             Some(cause) if bypass.is_none() => {
                 ConditionDraft::new(kinds[2], Truth::Unknown, reason::INCONCLUSIVE, cause)
             }
@@ -177,7 +182,7 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
                 (reason::NO_WAY_AROUND, "no bypass of the guard was found, other than accepted ones"),
             ),
         },
-        match &observed.unfinished {
+        match unfinished {
             Some(cause) => ConditionDraft::new(kinds[3], Truth::Unknown, reason::INCONCLUSIVE, cause),
             None => condition_for(kinds[3], volatile, (reason::DURABLE, durable)),
         },
@@ -185,7 +190,7 @@ fn guard_conditions(facts: &BoundaryFacts<'_>, is_keyed: bool, before: &[Conditi
 }
 
 /// The `Activated` condition for a lock outside Kubernetes: whether an owner has taken the fence.
-fn taken_by_owner(observed: &evidence::BoundaryFindings) -> (Truth, &'static str, String) {
+fn taken_by_owner(observed: &evidence::BoundaryEvidence) -> (Truth, &'static str, String) {
     match &observed.fence {
         _ if observed.refuses_takes() => (
             Truth::Unknown,
@@ -211,7 +216,7 @@ fn taken_by_owner(observed: &evidence::BoundaryFindings) -> (Truth, &'static str
 }
 
 /// The `Activated` condition for a lock with `epochs: Database`. It names no epoch, which would keep changing.
-fn issues_epochs(observed: &evidence::BoundaryFindings) -> ConditionDraft {
+fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     if observed.refuses_takes() {
         let message =
             "takes are refused, because the epoch sequence is behind the fences: run fencedlock recover";
@@ -221,7 +226,7 @@ fn issues_epochs(observed: &evidence::BoundaryFindings) -> ConditionDraft {
     ConditionDraft::new(on_boundary::ACTIVATED, true, reason::DATABASE_EPOCHS, message)
 }
 
-fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryFindings) -> ConditionDraft {
+fn activated(facts: &BoundaryFacts<'_>, observed: &evidence::BoundaryEvidence) -> ConditionDraft {
     let condition = |status: Truth, reason, message: String| {
         ConditionDraft::new(on_boundary::ACTIVATED, status, reason, message)
     };

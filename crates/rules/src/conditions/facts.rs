@@ -104,8 +104,7 @@ pub struct BoundaryFacts<'a> {
     pub is_conditional: bool,
     /// The lock.
     pub lock: &'a LockState,
-    /// Informational notes that do not affect the verdict.
-    pub notes: &'a [String],
+
     /// `spec.riskAcceptance` and its expiry state.
     pub accepted: Option<(&'a RiskAcceptance, acceptance::ExpiryState)>,
     /// The `Reconciled` condition of an external receiver's ledger. `None` keeps the one recorded for this

@@ -8,6 +8,7 @@ pub mod health;
 pub mod keyed;
 pub mod lock;
 pub mod observing;
+pub mod orphans;
 pub mod owner;
 mod taken;
 

@@ -3,13 +3,14 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    evidence::{BoundaryFindings, LockState, ProofSummary},
+    evidence::{BoundaryEvidence, LockState, ProofSummary},
+    finding::{Finding, Reason},
     lock::OwnerUnique,
 };
 
 const NOW: Timestamp = Timestamp::constant(1_800_000_000, 0);
 
-type Boundary = (WriteBoundarySpec, BoundaryFindings);
+type Boundary = (WriteBoundarySpec, BoundaryEvidence);
 
 fn spec(mut spec: Value, covers: &[LimitName]) -> WriteBoundarySpec {
     spec["lockRef"] = json!({"name": "a"});
@@ -21,12 +22,15 @@ fn spec(mut spec: Value, covers: &[LimitName]) -> WriteBoundarySpec {
 /// A database that was just proven.
 fn database(limits: &[LimitName], covers: &[LimitName]) -> Boundary {
     let proof = ProofSummary { at: NOW, contract: Contract::AfterActivation, void: None };
-    let findings =
-        BoundaryFindings { proof: Some(proof), limits: limits.to_vec(), ..BoundaryFindings::default() };
+    let findings = BoundaryEvidence {
+        proof: Some(proof),
+        findings: limits.iter().map(|name| Finding::limit(*name, "")).collect(),
+        ..BoundaryEvidence::default()
+    };
     (spec(json!({"type": "Postgres", "mode": "Enforce"}), covers), findings)
 }
 
-fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryFindings)) -> Boundary {
+fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryEvidence)) -> Boundary {
     let (mut spec, mut findings) = database(&[], &[]);
     change(&mut spec, &mut findings);
     (spec, findings)
@@ -34,7 +38,7 @@ fn changed(change: impl FnOnce(&mut WriteBoundarySpec, &mut BoundaryFindings)) -
 
 fn mail_server() -> Boundary {
     let external = json!({"type": "External", "external": {"receiver": "mail"}});
-    (spec(external, &[LimitName::CannotEnforce]), BoundaryFindings::default())
+    (spec(external, &[LimitName::CannotEnforce]), BoundaryEvidence::default())
 }
 
 fn fencing_with(boundaries: &[Boundary], change: impl FnOnce(&mut LockVerdictInput<'_>)) -> Fencing {
@@ -52,7 +56,7 @@ fn fencing_with(boundaries: &[Boundary], change: impl FnOnce(&mut LockVerdictInp
                 evidence: &Evidence::Seen(Box::new(findings.clone())),
                 now: NOW,
             };
-            let judgement = boundary::evaluate(&facts, &[]);
+            let judgement = boundary::evaluate(&facts);
             let present = PresentBoundary {
                 type_: BoundaryType::Postgres,
                 judgement,
@@ -115,8 +119,14 @@ fn boundary_without_a_current_proof_fences_nothing() {
         (changed(|_, found| found.proof = None), reason::PROOF_PENDING),
         (changed(|_, found| found.proof.as_mut().unwrap().at = Timestamp::UNIX_EPOCH), reason::PROOF_EXPIRED),
         (changed(|_, found| found.proof.as_mut().unwrap().void = Some("v".into())), reason::PROOF_VOID),
-        (changed(|_, found| found.writer_bypass = Some("b".into())), reason::BYPASS_FOUND),
-        (changed(|_, found| found.not_durable = Some("d".into())), reason::FENCE_NOT_DURABLE),
+        (
+            changed(|_, found| found.findings.push(Finding::new(Reason::WriterBypass, "b"))),
+            reason::BYPASS_FOUND,
+        ),
+        (
+            changed(|_, found| found.findings.push(Finding::new(Reason::NotDurable, "d"))),
+            reason::FENCE_NOT_DURABLE,
+        ),
         (changed(|spec, found| (spec.mode, found.stands) = (None, true)), reason::OBSERVING),
     ] {
         let alone = fencing(std::slice::from_ref(&boundary));

@@ -1,10 +1,13 @@
 //! The problems of a write boundary.
 
-use fencedlock_core::api::{
-    BoundaryVerdict, Fix, FixExt, Limit, LimitName, LimitNameExt, Problem, ProblemExt, WriteBoundary,
-    WriteBoundaryStatus,
-    conditions::{boundary as on_boundary, find, is_false, reason},
-    kinds::WriteBoundarySpecExt,
+use fencedlock_core::{
+    api::{
+        BoundaryVerdict, Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt, WriteBoundary,
+        WriteBoundaryStatus,
+        conditions::{MAX_MESSAGE, boundary as on_boundary, find, is_false, reason},
+        kinds::WriteBoundarySpecExt,
+    },
+    util::text::shorten,
 };
 use serde_json::json;
 
@@ -13,16 +16,19 @@ use super::{
     list::{self, Urgency, urgency},
     setup,
 };
-use crate::{coverage::Gaps, evidence::Unproven, schema::FieldError};
+use crate::{
+    coverage::Gaps,
+    finding::{Finding, Findings, Obstacle, Reason, acceptance_of},
+    recorded_findings,
+    schema::FieldError,
+};
 
-/// The results of the operator's checks that the rest of a status shows only in part.
+/// What the list needs besides the findings.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Checks<'a> {
     pub field_errors: &'a [FieldError],
-    /// The problems that the backend found in its store.
-    pub found: &'a [Problem],
-    /// Why a check did not finish.
-    pub unfinished: Option<&'a Unproven>,
+    /// Whether the findings are those of the latest examination. Otherwise the status may record further ones.
+    pub is_examined: bool,
     pub gaps: Option<&'a Gaps>,
     /// The operator's user name in Kubernetes.
     pub operator: Option<&'a str>,
@@ -30,11 +36,12 @@ pub struct Checks<'a> {
     pub is_keyed: bool,
 }
 
-/// The conditions that describe a problem when they are false.
-const CONDITIONS: [&str; 8] = [
-    on_boundary::GUARD_INSTALLED,
-    on_boundary::BYPASS_FREE,
-    on_boundary::FENCE_DURABLE,
+/// The conditions that record the findings of an earlier examination.
+const RECORDED_CONDITIONS: [&str; 3] =
+    [on_boundary::GUARD_INSTALLED, on_boundary::BYPASS_FREE, on_boundary::FENCE_DURABLE];
+
+/// The other conditions that describe a problem when they are false. Each can outlast an examination.
+const OTHER_CONDITIONS: [&str; 5] = [
     on_boundary::REACHABLE,
     on_boundary::WRITERS_LISTED,
     on_boundary::CAN_TERMINATE_OWNER,
@@ -49,30 +56,40 @@ const OBSERVING: &str = "mode Observe refuses no writes: set spec.mode to Enforc
 pub fn of_boundary(
     boundary: &WriteBoundary,
     status: &WriteBoundaryStatus,
+    findings: &Findings,
     checks: &Checks<'_>,
 ) -> Vec<Problem> {
     let invalid =
         checks.field_errors.iter().map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
-    let mut problems: Vec<_> = invalid.chain(checks.found.iter().cloned()).collect();
+    let mut problems: Vec<_> = invalid.chain(findings.problems()).collect();
     let verdict = of_verdict(status);
     let recorded_cause = verdict.as_ref().filter(|verdict| verdict.reason == reason::INCONCLUSIVE);
-    let recorded_cause = recorded_cause.map(|verdict| Unproven::from(verdict.message.clone()));
-    let cause = checks.unfinished.or(recorded_cause.as_ref());
+    let recorded_cause = recorded_cause.map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
+    let cause = findings
+        .unproven()
+        .map(|(obstacle, finding)| (obstacle, finding.message.as_str()))
+        .or(recorded_cause);
     let unfinished = cause.and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
     let has_store_problem =
         unfinished.as_ref().is_some_and(|problem| urgency(&problem.reason) == Urgency::Store);
 
-    let conditions = CONDITIONS
+    // The verdict names a failed probe, unless it only follows from another finding.
+    let defects = [Reason::GuardAltered, Reason::TargetShared, Reason::NotDurable, Reason::CannotTerminate];
+    let defects = defects.iter().filter_map(|reason| findings.first(reason)?.problem());
+    let conditions = RECORDED_CONDITIONS
         .into_iter()
+        .filter(|_| !checks.is_examined)
+        .chain(OTHER_CONDITIONS)
         .filter(|type_| is_false(&status.conditions, type_))
         // A rejected certificate also makes the store look unreachable.
         .filter(|type_| !(has_store_problem && *type_ == on_boundary::REACHABLE))
         .filter_map(|type_| find(&status.conditions, type_))
         .map(|condition| Problem::new(&condition.reason, &condition.message));
-    let limits = status.limits.iter().filter(|limit| !limit.accepted && limit.name.blocks());
+    let is_accepted = |name| status.limits.iter().any(|limit| limit.name == name && limit.accepted);
+    let limits = findings.limits().filter(|(name, _)| name.blocks() && !is_accepted(*name));
     let limits = limits.map(|limit| of_limit(boundary, status, limit, checks.gaps));
     let observing = boundary.spec.observes().then(|| Problem::new(reason::OBSERVING, OBSERVING));
-    for problem in unfinished.into_iter().chain(conditions).chain(limits).chain(observing) {
+    for problem in unfinished.into_iter().chain(defects).chain(conditions).chain(limits).chain(observing) {
         add_if_new(&mut problems, problem);
     }
     let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Urgency::NextStep);
@@ -96,7 +113,7 @@ pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
     let Some(status) = &boundary.status else { return Vec::new() };
     let mut problems = recorded.to_vec();
     if recorded.is_empty() {
-        problems = of_boundary(boundary, status, &Checks::default());
+        problems = of_boundary(boundary, status, &recorded_findings::limits(status), &Checks::default());
     } else if let Some(verdict) =
         of_verdict(status).filter(|verdict| verdict.reason == reason::GUARD_NOT_IN_FORCE)
     {
@@ -123,10 +140,10 @@ fn of_verdict(status: &WriteBoundaryStatus) -> Option<Problem> {
 fn of_unfinished_check(
     boundary: &WriteBoundary,
     status: &WriteBoundaryStatus,
-    Unproven { reason, message: cause, fault }: &Unproven,
+    (Obstacle { reason, fault }, cause): (Obstacle, &str),
     checks: &Checks<'_>,
 ) -> Option<Problem> {
-    if *reason != reason::INCONCLUSIVE {
+    if reason != reason::INCONCLUSIVE {
         return Some(Problem::new(reason, cause));
     }
     // A timeout is no problem while the last proof counts, and the condition `Reachable` describes an outage.
@@ -140,28 +157,28 @@ fn of_unfinished_check(
 fn of_limit(
     boundary: &WriteBoundary,
     status: &WriteBoundaryStatus,
-    limit: &Limit,
+    (name, limit): (LimitName, &Finding),
     gaps: Option<&Gaps>,
 ) -> Problem {
-    let Limit { name, detail, .. } = limit;
+    let detail = shorten(&limit.message, MAX_MESSAGE);
     let problem = |message: String| Problem::new(&name.to_string(), message);
     match name {
         LimitName::WritesNotCovered => gaps
             .zip(status.coverage.as_ref())
             .and_then(|(gaps, coverage)| coverage::uncovered(boundary, &coverage.writers, gaps))
             .unwrap_or_else(|| problem(detail.clone())),
-        LimitName::NoClaimSeen => problem(detail.clone()),
-        _ if detail.contains("riskAcceptance") => problem(detail.clone()).with_fix(accept(&[*name])),
+        LimitName::NoClaimSeen => problem(detail),
+        _ if limit.fix.is_some() => problem(detail).with_fix(limit.fix.clone()),
         _ => problem(format!("{detail}. Remove the cause, or accept it in spec.riskAcceptance.covers"))
-            .with_fix(accept(&[*name])),
+            .with_fix(acceptance_of(&[name])),
     }
 }
 
 /// The fix that follows from a reason and the spec alone.
 fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
     match reason {
-        reason::CANNOT_ENFORCE => accept(&[LimitName::CannotEnforce]),
-        reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => accept(&[]),
+        reason::CANNOT_ENFORCE => acceptance_of(&[LimitName::CannotEnforce]),
+        reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => acceptance_of(&[]),
         reason::NOT_ENROLLED => {
             let namespace = boundary.metadata.namespace.as_deref()?;
             let account = format!("{namespace}/{}", boundary.spec.fenced_account()?);
@@ -170,9 +187,4 @@ fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
         }
         _ => None,
     }
-}
-
-/// `fencedlock status --fixes` adds the other fields, because the expiry depends on the day.
-fn accept(limits: &[LimitName]) -> Option<Fix> {
-    Fix::spec(&json!({"riskAcceptance": {"covers": limits}})).map(Fix::accepting_risk)
 }

@@ -5,7 +5,7 @@ use fencedlock_core::{
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{SetupFault, coverage::Gaps, evidence::Unproven, fenced::MAY_STILL_REFUSE};
+use crate::{SetupFault, coverage::Gaps, fenced::MAY_STILL_REFUSE, finding::Finding, recorded_findings};
 
 fn condition(type_: &str, reason: &str, message: &str) -> Value {
     json!({"type": type_, "status": "False", "reason": reason, "message": message,
@@ -23,8 +23,11 @@ fn postgres(mode: &str, status: &Value) -> WriteBoundary {
     .unwrap()
 }
 
-fn problems(boundary: &WriteBoundary, checks: &Checks<'_>) -> Vec<Problem> {
-    of_boundary(boundary, boundary.status.as_ref().unwrap(), checks)
+fn problems(boundary: &WriteBoundary, found: &[Finding], checks: &Checks<'_>) -> Vec<Problem> {
+    let status = boundary.status.as_ref().unwrap();
+    let mut findings = recorded_findings::limits(status);
+    findings.extend(found.iter().cloned());
+    of_boundary(boundary, status, &findings, checks)
 }
 
 fn reasons(problems: &[Problem]) -> Vec<&str> {
@@ -44,14 +47,16 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
     let status = json!({"verdict": "Unproven", "reason": "Inconclusive",
         "coverage": {"scope": "s", "writers": ["app"]},
         "limits": [limit("WritesNotCovered"), limit("FailoverMayForget"), limit("TicketOrderNotChecked")]});
-    let found = [reason::BYPASS_FOUND, reason::PRIVILEGE_MISSING].map(|reason| Problem::new(reason, "m"));
+
     let unguarded = ["public.run_log", "public.mail"].map(str::to_owned).to_vec();
     let gaps = Gaps { unguarded, unguarded_count: 2, unmatched: vec![0] };
-    let unfinished =
-        Unproven::failed("it may not create schema s".into(), Some(SetupFault::PrivilegeMissing));
-    let unfinished = Some(&unfinished);
-    let checks = Checks { found: &found, unfinished, gaps: Some(&gaps), ..Checks::default() };
-    let all = problems(&postgres("Observe", &status), &checks);
+    let found = [
+        Finding::bypass(false, "m"),
+        Problem::new(reason::PRIVILEGE_MISSING, "m").into(),
+        Finding::failed_check("it may not create schema s", Some(SetupFault::PrivilegeMissing)),
+    ];
+    let checks = Checks { gaps: Some(&gaps), ..Checks::default() };
+    let all = problems(&postgres("Observe", &status), &found, &checks);
     assert_eq!(
         reasons(&all),
         [
@@ -74,8 +79,7 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
 #[test]
 fn a_timeout_is_a_problem_only_without_a_proof() {
     // The words of a message decide nothing.
-    let timeout = Unproven::from("no response to the TLS handshake within 5s".to_owned());
-    let checks = Checks { unfinished: Some(&timeout), ..Checks::default() };
+    let timeout = [Finding::failed_check("no response to the TLS handshake within 5s", None)];
     let unreachable = [condition("Reachable", "StoreUnreachable", "m")];
     for (status, expected) in [
         (json!({"verdict": "Proven", "reason": "AllProbesPassed"}), &[][..]),
@@ -89,7 +93,11 @@ fn a_timeout_is_a_problem_only_without_a_proof() {
             &["StoreUnreachable"],
         ),
     ] {
-        assert_eq!(reasons(&problems(&postgres("Enforce", &status), &checks)), expected, "{status}");
+        assert_eq!(
+            reasons(&problems(&postgres("Enforce", &status), &timeout, &Checks::default())),
+            expected,
+            "{status}"
+        );
     }
 }
 
@@ -97,10 +105,13 @@ fn a_timeout_is_a_problem_only_without_a_proof() {
 fn a_servers_message_never_becomes_part_of_a_fix() {
     let cause = "the operator may not get secrets \"$(reboot)\": --serviceaccount=evil:evil";
     let operator = Some("system:serviceaccount:home:fencedlock");
-    let cause = Unproven::failed(cause.into(), Some(SetupFault::SecretForbidden));
-    let checks = Checks { unfinished: Some(&cause), operator, ..Checks::default() };
-    let all =
-        problems(&postgres("Enforce", &json!({"verdict": "Unproven", "reason": "Inconclusive"})), &checks);
+    let cause = [Finding::failed_check(cause, Some(SetupFault::SecretForbidden))];
+    let checks = Checks { operator, ..Checks::default() };
+    let all = problems(
+        &postgres("Enforce", &json!({"verdict": "Unproven", "reason": "Inconclusive"})),
+        &cause,
+        &checks,
+    );
     let command = all[0].fix.clone().unwrap().command.unwrap();
     assert!(command.contains("--resource-name=db ") && command.contains("=home:fencedlock "), "{command}");
     assert!(!command.contains("reboot") && !command.contains("evil"), "{command}");
@@ -114,7 +125,7 @@ fn a_bad_verdict_always_has_a_problem() {
         ["Inconclusive", "LimitNotAccepted", "ProofPending", "NotActivated", "ProofExpired", "FromTheFuture"]
     {
         let status = json!({"verdict": "Unproven", "reason": reason});
-        assert_eq!(reasons(&problems(&postgres("Enforce", &status), &Checks::default())), [reason]);
+        assert_eq!(reasons(&problems(&postgres("Enforce", &status), &[], &Checks::default())), [reason]);
         assert_eq!(reasons(&lock(&status, vec![warning.clone()])), [reason, "NothingMatched"]);
     }
 }

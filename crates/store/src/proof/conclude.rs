@@ -5,18 +5,21 @@ use std::time::Duration;
 
 use fencedlock_core::{
     api,
-    api::{Contract, DrillProbe, LimitName, ProbeResult, conditions::MAX_MESSAGE},
+    api::{Contract, DrillProbe, LimitName, ProbeResult},
     util::text::shorten,
 };
-use fencedlock_rules::evidence::{BoundaryFindings, ProofSummary};
+use fencedlock_rules::{
+    evidence::{BoundaryEvidence, ProofSummary},
+    finding::{Finding, Reason, Subject},
+};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
     answers::{MAX_MESSAGE_BYTES, ProbeResults},
-    examination::Examination,
+    limits::default_limit,
     probe::{Outcome, Probe, ProbeFailure, ProbeRequirement, requirement},
 };
-use crate::fence::Fence;
+use crate::{examination::Examination, fence::Fence};
 
 /// The record of a complete proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,52 +79,30 @@ pub fn conclude(
     previous: Option<&Proven>,
     generation: Option<i64>,
     now: Timestamp,
-) -> (BoundaryFindings, Option<Proven>) {
-    let mut evidence = BoundaryFindings {
-        examined: true,
-        unfinished: examination.unfinished.clone(),
-        stands: examination.unfinished.is_none() && examination.guard_altered.is_none(),
-        inconclusive: examination.unfinished.clone().map(Into::into),
-        shared: examination.shared.clone(),
-        guard_altered: examination.guard_altered.clone(),
-        writer_bypass: describe_bypasses(examination, true),
-        bypass: describe_bypasses(examination, false),
-        not_durable: examination.not_durable.clone(),
-        fence: examination.fence.as_ref().map(Fence::owner),
-        is_unfenced: examination.fence.is_none(),
-        refused_takes: examination.refused_takes,
-        limits: examination.limits.iter().map(|limit| limit.name).collect(),
-        ..BoundaryFindings::default()
-    };
-    let mut complete = is_complete(examination);
+) -> (BoundaryEvidence, Option<Proven>) {
+    let mut findings = examination.findings.clone();
+    let is_finished = findings.unfinished().is_none();
+    let mut complete = is_finished && examination.answers.is_some() && examination.is_sound();
     let outcomes = outcomes(examination);
     for (probe, outcome, limit) in &outcomes {
-        evidence.limits.extend(limit.filter(|limit| !evidence.limits.contains(limit)));
-        match outcome {
-            Outcome::Passed | Outcome::NotApplicable(_) => {}
-            Outcome::Inconclusive(reason) => {
-                complete = false;
-                evidence
-                    .inconclusive
-                    .get_or_insert_with(|| format!("{probe} was inconclusive: {reason}").into());
+        findings.extend(limit.filter(|limit| !findings.has_limit(*limit)).map(default_limit));
+        // Only the first probe with each kind of result is named.
+        let finding = match outcome {
+            Outcome::Passed | Outcome::NotApplicable(_) => continue,
+            Outcome::Inconclusive(cause) => findings
+                .unproven()
+                .is_none()
+                .then(|| Finding::failed_check(format!("{probe} was inconclusive: {cause}"), None)),
+            Outcome::Failed(failure, cause) => {
+                let is_accepted = *failure == ProbeFailure::Accepted;
+                let reason = if is_accepted { Reason::StaleWriteAccepted } else { Reason::OwnerRefused };
+                (!findings.has(&reason)).then(|| Finding::new(reason, format!("{probe} failed: {cause}")))
             }
-            Outcome::Failed(failure, reason) => {
-                complete = false;
-                let finding = if *failure == ProbeFailure::Accepted {
-                    &mut evidence.stale_accepted
-                } else {
-                    &mut evidence.owner_refused
-                };
-                finding.get_or_insert_with(|| format!("{probe} failed: {reason}"));
-            }
-        }
+        };
+        complete = false;
+        findings.extend(finding.map(|finding| finding.about(Subject::Probe(probe.to_string()))));
     }
-    let is_invalidated = evidence.stale_accepted.is_some()
-        || evidence.owner_refused.is_some()
-        || evidence.guard_altered.is_some()
-        || evidence.writer_bypass.is_some()
-        || evidence.bypass.is_some();
-    let proven = if is_invalidated {
+    let proven = if findings.iter().any(|finding| finding.reason.refutes_proof()) {
         None
     } else if complete {
         let proven = Proven {
@@ -136,11 +117,20 @@ pub fn conclude(
     } else {
         previous.cloned()
     };
-    evidence.proof = proven.as_ref().map(|proven| ProofSummary {
+    let proof = proven.as_ref().map(|proven| ProofSummary {
         at: proven.at,
         contract: proven.contract,
         void: proven.void(generation, &examination.guard, &examination.server),
     });
+    let evidence = BoundaryEvidence {
+        examined: true,
+        stands: is_finished && !findings.has(&Reason::GuardAltered),
+        findings,
+        proof,
+        fence: examination.fence.as_ref().map(Fence::owner),
+        is_unfenced: examination.fence.is_none(),
+        refused_takes: examination.refused_takes,
+    };
     (evidence, proven)
 }
 
@@ -204,32 +194,3 @@ pub fn drill_probes(examination: &Examination) -> Vec<DrillProbe> {
 pub fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
-
-/// Whether the examination ran its probes, finished, and found the guard unaltered and its target unshared.
-fn is_complete(examination: &Examination) -> bool {
-    examination.answers.is_some()
-        && examination.guard_altered.is_none()
-        && examination.shared.is_none()
-        && examination.unfinished.is_none()
-}
-
-/// Joins as many bypass descriptions as fit into a condition's message. `by_writer` selects those available
-/// to writers, or those available only to others.
-fn describe_bypasses(examination: &Examination, by_writer: bool) -> Option<String> {
-    let texts: Vec<_> = examination
-        .bypasses
-        .iter()
-        .filter(|bypass| bypass.by_writer == by_writer)
-        .map(|bypass| bypass.text.as_str())
-        .collect();
-    let fits = |count: &usize| texts[..*count].join(SEPARATOR).len() + SUFFIX_BYTES <= MAX_MESSAGE;
-    let count = (1..=texts.len()).take_while(fits).last().unwrap_or(1);
-    let (named, others) = texts.split_at_checked(count)?;
-    Some(format!("{}{}", named.join(SEPARATOR), fencedlock_core::util::text::and_more(others.len())))
-}
-
-/// The separator between bypass descriptions.
-const SEPARATOR: &str = "; also: ";
-
-/// Bytes reserved for the count of omitted bypasses.
-const SUFFIX_BYTES: usize = 24;

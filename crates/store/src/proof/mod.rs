@@ -6,14 +6,16 @@
 
 pub mod answers;
 pub mod conclude;
-pub mod examination;
+mod limits;
 pub mod probe;
 pub mod run;
 pub mod script;
 
 pub use answers::{ProbeResults, ProbeResultsExt, Refusal};
 pub use conclude::{Proven, conclude, drill_probes, micros, outcomes, results};
-pub use examination::{Bypass, Examination, NamedLimit, OtherGuard, limit_detail};
+pub use limits::{default_limit, limit_detail};
 pub use probe::{
     ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement,
 };
+
+pub use crate::examination::OtherGuard;

@@ -6,8 +6,10 @@ use fencedlock_core::{
     api::{ClaimKind, Fix, FixExt, REASON_TO_WRITE, SubjectExemption, subject::Subject},
     util::text::examples,
 };
-use fencedlock_rules::rbac::RbacPermission;
-use fencedlock_store::found_bypass::FoundBypass;
+use fencedlock_rules::{
+    finding::{Finding, Subject as FindingSubject},
+    rbac::RbacPermission,
+};
 use serde_json::json;
 
 use super::{
@@ -25,7 +27,7 @@ pub(crate) fn find(
     context: &GuardContext,
     claim: ClaimKind,
     exempt: &[SubjectExemption],
-) -> (Vec<FoundBypass>, Vec<String>) {
+) -> (Vec<Finding>, Vec<String>) {
     let mut permissions = BypassPermissions::for_policies(context, claim);
     permissions.add_indirect_writes(context);
     let audit = BypassAudit { rbac, context, claim, exempt, type_field: "kubernetes" };
@@ -57,7 +59,7 @@ impl BypassAudit<'_> {
         &self,
         permissions: &BypassPermissions<'_>,
         applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
-    ) -> (Vec<FoundBypass>, Vec<String>) {
+    ) -> (Vec<Finding>, Vec<String>) {
         let Self { rbac, context, claim, exempt, type_field } = *self;
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
@@ -92,10 +94,14 @@ impl BypassAudit<'_> {
             );
             // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
             let fix = exemption(subject, may_be_worker.then_some(type_field)).filter(|_| !by_writer);
-            bypasses.push(FoundBypass { by_writer, role: None, text, fix });
+            bypasses.push(
+                Finding::bypass(by_writer, text)
+                    .about(FindingSubject::Account(subject.to_string()))
+                    .with_fix(fix),
+            );
         }
         // List the bypasses available to owners first.
-        bypasses.sort_by_key(|bypass| !bypass.by_writer);
+        bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
         (bypasses, notes(rbac, &exempted, &cluster_wide))
     }
 
@@ -403,11 +409,11 @@ mod tests {
                 find(&rbac_with(namespace, &rule, &developers), &context(), ClaimKind::PodIdentity, &[]);
             let [bypass] = findings.as_slice() else { panic!("{rule}: {findings:?}") };
             assert!(
-                bypass.text.starts_with("Group \"devs\" may ") && bypass.text.contains(expected),
+                bypass.message.starts_with("Group \"devs\" may ") && bypass.message.contains(expected),
                 "{rule}: {}",
-                bypass.text
+                bypass.message
             );
-            assert!(!bypass.by_writer && bypass.text.contains("exemptSubjects"));
+            assert!(!bypass.is_writer_bypass() && bypass.message.contains("exemptSubjects"));
         }
         let harmless = [
             (None, policy_rule("update", ADMISSION_GROUP, POLICY_BINDINGS, Some("another"))),
@@ -461,7 +467,7 @@ mod tests {
         ] {
             let (findings, _) =
                 find(&rbac_with(None, &everything, &subject), &context(), ClaimKind::PodIdentity, &[]);
-            assert_eq!(findings.first().map(|bypass| bypass.by_writer), expected, "{subject}: {findings:?}");
+            assert_eq!(findings.first().map(Finding::is_writer_bypass), expected, "{subject}: {findings:?}");
         }
         let exempt: Vec<SubjectExemption> = serde_json::from_value(
             json!([{"group": "devs", "reason": "r"}, {"user": "alice", "reason": "r"}]),

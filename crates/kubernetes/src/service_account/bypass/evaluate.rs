@@ -3,8 +3,10 @@
 use fencedlock_core::api::{
     ClaimKind, GROUP, GuardMode, ServiceAccountBoundary, SubjectExemption, WriteException,
 };
-use fencedlock_rules::rbac::{ADMISSION_GROUP, RbacPermission, VALIDATING_POLICIES, account_limits};
-use fencedlock_store::{found_bypass::FoundBypass, proof::NamedLimit};
+use fencedlock_rules::{
+    finding::Finding,
+    rbac::{ADMISSION_GROUP, RbacPermission, VALIDATING_POLICIES, account_limits},
+};
 
 use crate::{
     objects::bypass::{
@@ -35,7 +37,7 @@ pub(super) fn bypasses(
     context: &GuardContext,
     account: &Enrolment,
     spec: &ServiceAccountBoundary,
-) -> (Vec<FoundBypass>, Vec<String>) {
+) -> (Vec<Finding>, Vec<String>) {
     let role = account.role_name();
     let namespace = account.operator_namespace.as_str();
     let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity);
@@ -87,19 +89,19 @@ fn is_excepted(permission: &RbacPermission<'_>, exception: &WriteException) -> b
 
 /// Reports other bindings that add entries to the fence. The policy reads the union of all bindings, and the
 /// probes would miss an entry for one pod or object. No exemption applies.
-fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<FoundBypass> {
+fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
     let role = account.role_name();
     let namespace = account.operator_namespace.as_str();
     let enrolment = rbac::source("RoleBinding", Some(namespace), &role);
     let fence = RbacPermission::new(&["fence"], GROUP, "fences").within(namespace);
-    let bypass = |(subject, binding)| FoundBypass {
-        role: None,
-        by_writer: true,
-        fix: None,
-        text: format!(
-            "{binding} grants the verb fence on fences.{GROUP} to {subject}, so the guard can admit pods \
+    let bypass = |(subject, binding)| {
+        Finding::bypass(
+            true,
+            format!(
+                "{binding} grants the verb fence on fences.{GROUP} to {subject}, so the guard can admit pods \
              that do not own the lock: remove that subject or permission"
-        ),
+            ),
+        )
     };
     rbac.subjects_with(&fence)
         .filter(|(subject, binding)| subject.covers(namespace, &role) && *binding != enrolment)
@@ -108,8 +110,8 @@ fn foreign_bindings(rbac: &Rbac, account: &Enrolment) -> Vec<FoundBypass> {
 }
 
 /// The limits that follow from the account's permissions in all namespaces.
-pub(super) fn limits(rbac: &Rbac, account: &Enrolment) -> Vec<NamedLimit> {
+pub(super) fn limits(rbac: &Rbac, account: &Enrolment) -> Vec<Finding> {
     let accounts = [(account.namespace.as_str(), account.name.as_str())];
     let rules: Vec<_> = rbac.rules_of(&accounts).collect();
-    account_limits(&rules).into_iter().map(|(name, detail)| NamedLimit { name, detail }).collect()
+    account_limits(&rules).into_iter().map(|(name, detail)| Finding::limit(name, detail)).collect()
 }

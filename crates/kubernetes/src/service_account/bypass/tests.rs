@@ -1,6 +1,7 @@
 //! Tests of the audit's rules, each on a cluster with a single binding.
 
 use fencedlock_core::api::LimitName;
+use fencedlock_rules::finding::Finding;
 use serde_json::{Value, json};
 
 use super::evaluate::{bypasses, guard_context, limits};
@@ -47,7 +48,7 @@ fn finding(rbac: &Rbac, mut spec: Value) -> Option<bool> {
     spec["name"] = "controller".into();
     let context = guard_context(&account(), Vec::new());
     let (bypasses, _) = bypasses(rbac, &context, &account(), &serde_json::from_value(spec).unwrap());
-    bypasses.first().map(|bypass| bypass.by_writer)
+    bypasses.first().map(Finding::is_writer_bypass)
 }
 
 #[test]
@@ -140,7 +141,10 @@ fn writes_that_the_guard_cannot_see_are_limits() {
         ("* update validatingwebhookconfigurations.*", &[]),
     ] {
         let names = |subject| -> Vec<_> {
-            limits(&binding("b", subject, permission), &account()).iter().map(|limit| limit.name).collect()
+            limits(&binding("b", subject, permission), &account())
+                .iter()
+                .map(|limit| limit.limit_name().unwrap())
+                .collect()
         };
         assert_eq!(names(ACCOUNT), expected, "{permission}");
         assert_eq!(names("group:system:serviceaccounts:shop"), expected, "{permission}");

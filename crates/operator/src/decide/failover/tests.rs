@@ -186,9 +186,9 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
     ] {
         let known = run(ReplicationStatus::default(), history);
         let proof = ProofSummary { at: now, contract: Contract::AfterActivation, void: None };
-        let mut findings = BoundaryFindings { proof: Some(proof), ..BoundaryFindings::default() };
+        let mut findings = BoundaryEvidence { proof: Some(proof), ..BoundaryEvidence::default() };
         apply(&known, &boundary, &mut findings);
-        let problem = problems(&known, &boundary, &findings, false).pop();
+        let problem = findings.findings.iter().rfind(|finding| finding.fix.is_some()).cloned();
         assert_eq!(problem.clone().and_then(|problem| problem.fix?.command).as_deref(), command);
         assert!(problem.zip(command).is_none_or(|(problem, command)| problem.message.ends_with(command)));
         let input = BoundaryVerdictInput {
@@ -199,7 +199,7 @@ fn the_verdict_names_the_command_and_other_locks_still_rely_on_the_guard() {
             evidence: &Evidence::Seen(Box::new(findings)),
             now,
         };
-        let evaluation = evaluate(&input, &[]);
+        let evaluation = evaluate(&input);
         assert_eq!(evaluation.reason, expected);
         assert_eq!(evaluation.verdict == BoundaryVerdict::Proven, command.is_none());
         assert!(guard_proven_until(&input).is_some(), "{history}");

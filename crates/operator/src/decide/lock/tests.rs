@@ -228,11 +228,11 @@ fn proven(name: &str) -> BoundaryEntry {
     let BoundaryEntry { listed, state, .. } = guard("Enforce");
     let BoundaryEntryState::Present { object, field_errors, has_backend, .. } = state else { unreachable!() };
     let proof = evidence::ProofSummary { at: at(0), contract: Contract::AfterActivation, void: None };
-    let seen = evidence::BoundaryFindings {
+    let seen = evidence::BoundaryEvidence {
         examined: true,
         stands: true,
         proof: Some(proof),
-        ..evidence::BoundaryFindings::default()
+        ..evidence::BoundaryEvidence::default()
     };
     let state = BoundaryEntryState::Present {
         object,

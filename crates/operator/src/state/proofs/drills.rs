@@ -54,13 +54,13 @@ impl Drills {
     /// Ends the running drill, if any, with the results of its examination.
     pub(super) fn examined(&mut self, examined: &Examined) {
         let Some((drill, _)) = self.running.take() else { return };
-        let found = &examined.report.examination;
+        let found = &examined.examination;
         let activation = found.answers.as_ref().map(ProbeResults::activation);
         self.last = Some(Drill {
             took_microseconds: proof::micros(examined.duration),
             server: Some(found.server.clone()).filter(|server| !server.is_empty()),
             activation_microseconds: activation.filter(|duration| !duration.is_zero()).map(proof::micros),
-            failure: found.unfinished.as_deref().map(|cause| shorten(cause, MAX_FAILURE)),
+            failure: found.findings.unfinished().map(|cause| shorten(&cause.message, MAX_FAILURE)),
             probes: proof::drill_probes(found),
             refused: found.refused,
             last_refused: found.last_refused.as_deref().map(|description| shorten(description, MAX_FAILURE)),

@@ -5,12 +5,16 @@
 use std::{sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{KeyFences, Problem, ProblemExt, WriteBoundary, conditions::reason},
+    api::{KeyFences, Problem, WriteBoundary, conditions::reason},
     epoch::Epoch,
 };
-use fencedlock_rules::evidence::{BoundaryFindings, Unproven, from_status};
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Findings, Reason},
+    recorded_findings::from_status,
+};
 use fencedlock_store::{
-    Fence, MovedBy, ReportExt,
+    Fence, MovedBy,
     proof::{ProbeResults, ProbeResultsExt, Proven, conclude},
 };
 use k8s_openapi::jiff::Timestamp;
@@ -34,11 +38,11 @@ pub(super) fn moved_after(moved: Option<FenceMove>, instant: Option<Instant>) ->
 #[derive(Default)]
 pub(super) struct ProofEvidence {
     pub(super) last: Option<Examined>,
-    pub(super) findings: BoundaryFindings,
+    pub(super) seen: BoundaryEvidence,
     /// The last complete proof, until it is voided.
     pub(super) proven: Option<Proven>,
     /// The error of the last examination, if it failed.
-    pub(super) failure: Option<Unproven>,
+    pub(super) failure: Option<Finding>,
     /// What the backend found after that failure.
     pub(super) diagnosis: Vec<Problem>,
     /// Whether the proof was voided. The status must then drop it, even if no examination has succeeded yet.
@@ -61,14 +65,14 @@ impl ProofEvidence {
         let status = boundary.status.as_ref().filter(|_| !is_outdated);
         let proven = status.and_then(|status| status.proof.as_ref()).map(Proven::recorded);
         let current = status.filter(|status| status.observed_generation == boundary.metadata.generation);
-        let (findings, is_good) = current.map_or_else(Default::default, from_status);
-        (Self { findings, proven, is_keyed: keys.is_some(), keys, ..Self::default() }, is_good)
+        let (seen, is_good) = current.map_or_else(Default::default, from_status);
+        (Self { seen, proven, is_keyed: keys.is_some(), keys, ..Self::default() }, is_good)
     }
 
     /// Discards the proof, because the store is not the one that was proven.
     #[must_use]
     pub(super) fn void(&mut self, cause: &str) -> Option<String> {
-        self.findings.proof = None;
+        self.seen.proof = None;
         self.was_voided = true;
         self.proven.take().map(|_| format!("the last proof no longer counts: {cause}"))
     }
@@ -76,9 +80,9 @@ impl ProofEvidence {
     /// Discards the proof, and any proof from an examination that starts before `until`.
     #[must_use]
     pub(super) fn withdraw(&mut self, cause: &str, until: Instant) -> Option<String> {
-        let was_valid = self.findings.proof.as_ref().is_some_and(|proof| proof.void.is_none());
+        let was_valid = self.seen.proof.as_ref().is_some_and(|proof| proof.void.is_none());
         if was_valid {
-            self.findings.inconclusive = Some(cause.to_owned().into());
+            self.seen.findings.push(Finding::failed_check(cause, None));
         }
         self.withdrawn_until = self.withdrawn_until.max(Some(until));
         self.void(cause).filter(|_| was_valid)
@@ -94,42 +98,34 @@ impl ProofEvidence {
         generation: Option<i64>,
         date: Timestamp,
     ) -> Option<String> {
-        let (report, found) = (&examined.report, &examined.report.examination);
-        let void = if report.unproven_reason == Some(reason::DRAINING) {
+        let found = &examined.examination;
+        let unfinished = found.findings.unproven_cause();
+        let void = if matches!(unfinished, Some((reason::DRAINING, _))) {
             // A drain is expected after a change of the spec, and must not cause a warning.
             self.proven = None;
             None
-        } else if report.voids_proof {
-            self.void(found.unfinished.as_deref().unwrap_or("the examination is incomplete"))
+        } else if found.voids_proof {
+            self.void(unfinished.map_or("the examination is incomplete", |(_, cause)| cause))
         } else {
             let proven = self.proven.as_ref();
             let proven = proven.filter(|proven| proven.generation == generation && !found.server.is_empty());
             proven.and_then(|proven| proven.void(generation, &found.guard, &found.server))
         };
-        let (mut findings, proven) =
+        let (mut seen, proven) =
             conclude(found, self.proven.as_ref().filter(|_| !is_rolled_back), generation, date);
-        if proven.is_some() && findings.inconclusive.is_some() {
-            // The earlier proof still counts, so its limits do too: the checks that found them may not have
-            // run this time.
-            let new = std::mem::replace(&mut findings.limits, self.findings.limits.clone());
-            findings.limits.extend(new.into_iter().filter(|limit| !self.findings.limits.contains(limit)));
-            findings.not_durable = findings.not_durable.or_else(|| self.findings.not_durable.clone());
+        if proven.is_some() && seen.findings.unproven().is_some() {
+            seen.findings = with_earlier_risks(&seen.findings, &self.seen.findings);
         }
-        if let Some(unproven) = &mut findings.inconclusive {
-            unproven.fault = report.fault();
-        }
-        (self.findings, self.proven, self.failure) = (findings, proven, None);
+        (self.seen, self.proven, self.failure) = (seen, proven, None);
         self.diagnosis = Vec::new();
-        self.keys = report.keys.or(self.keys).filter(|_| self.is_keyed);
-        if let Some(reason) = report.unproven_reason {
-            self.findings.set_unproven(reason, found.unfinished.as_deref().unwrap_or_default());
-        }
+        self.keys = found.keys.or(self.keys).filter(|_| self.is_keyed);
+
         if self.proof_delay(&examined).is_some() {
-            (self.proven, self.findings.proof) = (None, None);
+            (self.proven, self.seen.proof) = (None, None);
         } else if self.proven.is_some() {
             self.withdrawn_until = None;
         }
-        let answers = &mut Arc::make_mut(&mut examined.report).examination.answers;
+        let answers = &mut Arc::make_mut(&mut examined.examination).answers;
         answers.iter_mut().for_each(ProbeResults::forget_refusals);
         self.last = Some(examined);
         void
@@ -137,25 +133,18 @@ impl ProofEvidence {
 
     /// The time until the next attempt, if the backend or a withdrawal keeps an examination from giving a proof.
     pub(super) fn proof_delay(&self, examined: &Examined) -> Option<Duration> {
-        match examined.report.unproven_reason {
-            Some(reason::DRAINING) => Some(DRAIN_POLL),
+        match examined.examination.findings.unproven_cause() {
+            Some((reason::DRAINING, _)) => Some(DRAIN_POLL),
+            None | Some((reason::INCONCLUSIVE, _)) => {
+                (Some(examined.started) <= self.withdrawn_until).then_some(DRAIN_POLL)
+            }
             Some(_) => Some(REPAIR_DELAY),
-            None => (Some(examined.started) <= self.withdrawn_until).then_some(DRAIN_POLL),
         }
     }
 
-    /// The backend's findings for `status.problems`. `None` before this process has ended an examination.
-    pub(super) fn problems(&self) -> Option<Vec<Problem>> {
-        let Some(last) = self.last.as_ref().filter(|_| self.diagnosis.is_empty()) else {
-            return self.failure.as_ref().map(|_| self.diagnosis.clone());
-        };
-        let mut problems = last.report.problems.clone();
-        for bypass in &last.report.examination.bypasses {
-            if problems.iter().all(|problem| problem.message != bypass.text) {
-                problems.push(Problem::new(reason::BYPASS_FOUND, &bypass.text));
-            }
-        }
-        Some(problems)
+    /// Whether this process has ended an examination, with or without a result.
+    pub(super) const fn has_result(&self) -> bool {
+        self.last.is_some() || self.failure.is_some()
     }
 
     pub(super) fn last_started(&self) -> Option<Instant> {
@@ -164,7 +153,7 @@ impl ProofEvidence {
 
     /// The fence that the last examination read.
     pub(super) fn last_fence(&self) -> Option<KnownFence> {
-        Some(self.last.as_ref()?.report.examination.fence.as_ref().map(Fence::owner))
+        Some(self.last.as_ref()?.examination.fence.as_ref().map(Fence::owner))
     }
 
     /// Whether a boundary with this fence has yet to reach the lock's floor or its newest owner.
@@ -176,29 +165,44 @@ impl ProofEvidence {
         fence < moved_by.newest()
     }
 
-    /// The findings for the verdict.
+    /// The evidence for the verdict.
     pub(super) fn for_verdict(
         &self,
         boundary: &WriteBoundary,
         moved: Option<FenceMove>,
         date: Timestamp,
-    ) -> BoundaryFindings {
-        let mut findings = self.findings.clone();
+    ) -> BoundaryEvidence {
+        let mut seen = self.seen.clone();
         if let Some(cause) = &self.failure {
             // Report the failed examination. Earlier evidence still counts until it expires.
-            findings.inconclusive = Some(cause.clone());
-            findings.examined = false;
+            seen.findings.push(cause.clone());
+            seen.examined = false;
+            if !self.diagnosis.is_empty() {
+                seen.findings.retain(|finding| !matches!(finding.reason, Reason::Advisory(_)));
+                seen.findings.advise(self.diagnosis.iter().cloned());
+            }
         }
-        if let Some(proof) = &mut findings.proof {
+        if let Some(proof) = &mut seen.proof {
             proof.at = proof_to_publish(boundary, self.proven.as_ref(), date)
                 .map_or(proof.at, |published| published.proven_at.0);
         }
         // Another replica may finish the drain first. An older reading must not contradict its active grant.
         let latest = [moved, self.draining.clone()].into_iter().flatten().max_by_key(|(at, _)| *at);
         if let Some(fence) = moved_after(latest, self.last_started()) {
-            findings.is_unfenced = fence.is_none();
-            findings.fence = fence;
+            seen.is_unfenced = fence.is_none();
+            seen.fence = fence;
         }
-        findings
+        seen
     }
+}
+
+/// Adds the limits and the durability risk of an earlier proof that still counts, because the checks that found them
+/// may not have run this time. The limits keep their order.
+fn with_earlier_risks(new: &Findings, earlier: &Findings) -> Findings {
+    let is_risk = |finding: &&Finding| matches!(finding.reason, Reason::Limit(_) | Reason::NotDurable);
+    let mut all: Findings = earlier.iter().filter(is_risk).cloned().collect();
+    for finding in new.iter() {
+        if is_risk(&finding) { all.replace(finding.clone()) } else { all.push(finding.clone()) }
+    }
+    all
 }

@@ -6,10 +6,9 @@ use fencedlock_core::{
     api,
     api::{LimitName, Problem, ShortDuration},
 };
-use fencedlock_rules::{SetupFault, claims, claims::Claims};
+use fencedlock_rules::{SetupFault, claims, claims::Claims, finding::Finding};
 use fencedlock_store::{
-    Backend, ExamineError, ExamineRequest, Report, ReportExt, StoreError, Urgency,
-    proof::{NamedLimit, OtherGuard},
+    Backend, Examination, ExamineError, ExamineRequest, StoreError, Urgency, proof::OtherGuard,
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::{sync::Semaphore, time::Instant};
@@ -47,8 +46,8 @@ pub(super) struct Examined {
     /// When it left the backend's queue.
     pub(super) started: Instant,
     pub(super) duration: Duration,
-    /// The report, without the guards of other boundaries and the writers of mode Observe.
-    pub(super) report: Arc<Report>,
+    /// The result, without the guards of other boundaries and the writers of mode Observe.
+    pub(super) examination: Arc<Examination>,
     pub(super) other_guards: Arc<[Arc<OtherGuard>]>,
     /// The counts for `status.observed`.
     pub(super) observed: Option<api::Observed>,
@@ -97,20 +96,20 @@ impl Runner {
                 return Err(JobFailure { voids_proof, diagnosis, ..error.into_inner().into() });
             }
         };
-        if report.examination.unfinished.is_some()
-            && let Some(diagnosis) = diagnose(&*backend, report.fault()).await
+        if let Some((obstacle, _)) = report.findings.unproven()
+            && let Some(diagnosis) = diagnose(&*backend, obstacle.fault).await
         {
-            report.problems = diagnosis;
+            report.findings.advise(diagnosis);
         }
         let check_claims_after =
             expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
-        let others = std::mem::take(&mut report.examination.others);
+        let others = std::mem::take(&mut report.others);
         let observed = observed_writes::summarize(&report, date);
         report.observed_writers = Vec::new();
         Ok(Some(Examined {
             started,
             duration: started.elapsed(),
-            report: Arc::new(report),
+            examination: Arc::new(report),
             other_guards: others.into_iter().map(|guard| self.other_guards.intern(guard)).collect(),
             observed,
             check_claims_after,
@@ -132,16 +131,15 @@ async fn diagnose(backend: &dyn Backend, fault: Option<SetupFault>) -> Option<Ve
 
 /// Adds the limit `NoClaimSeen` if claims are overdue, and returns the time after which they must be read
 /// again. An incomplete examination may not have read them, and keeps the earlier limits.
-fn check_claims(report: &mut Report, expected: ShortDuration, now: Timestamp) -> Duration {
-    if report.examination.unfinished.is_some() {
+fn check_claims(report: &mut Examination, expected: ShortDuration, now: Timestamp) -> Duration {
+    if report.findings.unfinished().is_some() {
         return CLAIMS_POLL;
     }
     match claims::assess(expected, report.last_claim_at, now) {
         Claims::Recent(remaining) => remaining,
         Claims::Overdue(detail) => {
-            let limits = &mut report.examination.limits;
-            if limits.iter().all(|limit| limit.name != LimitName::NoClaimSeen) {
-                limits.push(NamedLimit { name: LimitName::NoClaimSeen, detail });
+            if !report.findings.has_limit(LimitName::NoClaimSeen) {
+                report.findings.push(Finding::limit(LimitName::NoClaimSeen, detail));
             }
             CLAIMS_POLL
         }

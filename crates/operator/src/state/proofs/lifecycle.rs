@@ -5,7 +5,10 @@
 use std::time::Duration;
 
 use fencedlock_core::api::{WriteBoundary, WriteBoundaryStatus, kinds::WriteBoundarySpecExt};
-use fencedlock_rules::evidence::{BoundaryFindings, Unproven};
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Reason},
+};
 use fencedlock_store::{ExamineRequest, Fence, MovedBy, Urgency};
 use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;
@@ -35,13 +38,20 @@ pub(super) struct Lifecycle {
     predates_leadership: bool,
 }
 
-/// What a reconcile knows, apart from the boundary.
-pub(super) struct Reconcile {
-    /// The progress of the current examination. It has no result if it left the queue without starting.
-    pub(super) progress: Option<Progress<Option<Examined>>>,
+/// The state of the current examination when its progress was last collected.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Attempt {
+    Idle,
+    Running,
+    /// It failed, and may be retried after this time.
+    Failed(Duration),
+}
+
+/// What a reconcile knows when it plans the next examination.
+pub(super) struct Planning {
+    pub(super) attempt: Attempt,
     /// Whether that examination or a discarded one is running. Another one would use the same canary.
     pub(super) is_running: bool,
-    pub(super) moved: Option<FenceMove>,
     pub(super) moved_by: MovedBy,
     pub(super) expects_claims: bool,
 }
@@ -85,7 +95,7 @@ impl Lifecycle {
         next.publication.unreported = previous.publication.unreported;
         if !previous.predates_leadership {
             next.schedule.due = now;
-            next.evidence.findings = BoundaryFindings::default();
+            next.evidence.seen = BoundaryEvidence::default();
             next.drills.last = previous.drills.last;
         }
         next
@@ -125,8 +135,7 @@ impl Lifecycle {
 
     /// A fence was set. An examination that found none is repeated, but not continuously if it is lost again.
     pub(super) fn fence_set(&mut self) {
-        if let Some(last) = self.evidence.last.as_ref().filter(|last| last.report.examination.fence.is_none())
-        {
+        if let Some(last) = self.evidence.last.as_ref().filter(|last| last.examination.fence.is_none()) {
             self.schedule.bring_forward(last.started + MIN_EXAMINATION_GAP);
         }
     }
@@ -162,32 +171,52 @@ impl Lifecycle {
         overwrite == Overwrite::Now
     }
 
-    /// The boundary is reconciled: follows its status, and records the progress of its examination.
-    pub(super) fn reconciled(
+    /// A reconcile begins: follows the boundary's status, and records the progress of its examination. That has no result if
+    /// it left the queue without starting.
+    pub(super) fn collected(
         &mut self,
         boundary: &WriteBoundary,
-        Reconcile { progress, is_running, moved, moved_by, expects_claims }: Reconcile,
+        progress: Option<Progress<Option<Examined>>>,
+        moved: Option<FenceMove>,
         now: Instant,
         date: Timestamp,
-    ) -> Next {
+    ) -> Attempt {
         self.follow_status(boundary, now);
         match progress {
             None => {}
             Some(Progress::Done(None)) => self.drills.running = None,
             Some(Progress::Done(Some(examined))) => self.examined(boundary, examined, moved, now, date),
             Some(Progress::Failed(failure, backoff)) => {
-                let cause = Unproven::failed(failure.cause, failure.fault);
+                let cause = Finding::failed_check(failure.cause, failure.fault);
                 // A diagnosis that timed out does not replace the last one for the same cause.
                 if !failure.diagnosis.is_empty() || self.evidence.failure.as_ref() != Some(&cause) {
                     self.evidence.diagnosis = failure.diagnosis;
                 }
                 self.failed(cause, failure.voids_proof, now);
+                return Attempt::Failed(backoff);
+            }
+            Some(Progress::Running) => return Attempt::Running,
+        }
+        Attempt::Idle
+    }
+
+    /// A reconcile ends: decides whether to examine the boundary now.
+    pub(super) fn plan(
+        &mut self,
+        boundary: &WriteBoundary,
+        &Planning { attempt, is_running, moved_by, expects_claims }: &Planning,
+        now: Instant,
+        date: Timestamp,
+    ) -> Next {
+        match attempt {
+            Attempt::Idle => {}
+            Attempt::Failed(backoff) => {
                 let has_changed = self.schedule.needs_reexamination && !is_running;
                 if !backoff.is_zero() && !has_changed && self.drills.pending(boundary).is_none() {
                     return Next::Wait(backoff);
                 }
             }
-            Some(Progress::Running) => {
+            Attempt::Running => {
                 if self.drills.pending(boundary).is_some()
                     || moved_by.floor() > self.schedule.moved_by.floor()
                 {
@@ -227,7 +256,7 @@ impl Lifecycle {
     ) {
         let status = boundary.status.as_ref();
         let fence = status.and_then(|status| status.fence.as_ref());
-        request.repair = self.evidence.findings.guard_altered.is_some();
+        request.repair = self.evidence.seen.findings.has(&Reason::GuardAltered);
         request.is_known = fence.is_some() || has_published_proof(boundary);
         request.is_activated = fence.is_some_and(|fence| fence.generation == boundary.metadata.generation);
         request.moved_by = self.schedule.moved_by;
@@ -279,7 +308,7 @@ impl Lifecycle {
     }
 
     /// An examination ended without a report.
-    fn failed(&mut self, cause: Unproven, voids_proof: bool, now: Instant) {
+    fn failed(&mut self, cause: Finding, voids_proof: bool, now: Instant) {
         if voids_proof {
             self.publication.report_void(self.evidence.void(&cause.message));
         }
@@ -298,17 +327,18 @@ impl Lifecycle {
         date: Timestamp,
     ) {
         let Self { schedule, evidence, publication, drills, .. } = self;
-        let (report, found) = (&examined.report, &examined.report.examination);
+        let found = &examined.examination;
         let epoch = found.fence.as_ref().map(|fence| fence.epoch);
         let was_moved = moved_after(moved, Some(examined.started)).is_some();
         let is_lower = epoch < schedule.start.epoch;
         // The highest epoch of all keys keeps rising, and another replica may have recorded a later reading.
         // It is news only if it is below one that was recorded before this examination.
-        let is_news = if evidence.is_keyed { report.keys.is_some() && is_lower } else { !was_moved };
+        let is_news = if evidence.is_keyed { found.keys.is_some() && is_lower } else { !was_moved };
         let is_rolled_back = is_news && is_lower && is_rolled_back(boundary, epoch);
-        let is_damaged = found.guard_altered.is_some() || is_rolled_back && found.unfinished.is_some();
+        let is_damaged = found.findings.has(&Reason::GuardAltered)
+            || is_rolled_back && found.findings.unfinished().is_some();
         let is_same_server =
-            evidence.last.as_ref().is_none_or(|last| last.report.examination.server == found.server);
+            evidence.last.as_ref().is_none_or(|last| last.examination.server == found.server);
         let claims_delay = examined.check_claims_after.map(|delay| delay.max(MIN_EXAMINATION_GAP));
         let delay = [claims_delay, evidence.proof_delay(&examined)].into_iter().flatten().min();
 
@@ -343,10 +373,8 @@ mod tests {
         with_fields,
     };
     use fencedlock_memory::Memory;
-    use fencedlock_store::{
-        Backend, Report,
-        proof::{Examination, NamedLimit},
-    };
+    use fencedlock_rules::finding::Obstacle;
+    use fencedlock_store::{Backend, Examination};
     use serde_json::json;
 
     use super::*;
@@ -361,20 +389,15 @@ mod tests {
     }
 
     async fn passing() -> Examination {
-        Memory::default()
-            .examine(&ExamineRequest::default(), Urgency::Routine)
-            .await
-            .await
-            .unwrap()
-            .examination
+        Memory::default().examine(&ExamineRequest::default(), Urgency::Routine).await.await.unwrap()
     }
 
     /// Records an examination that starts and ends at `now`.
-    fn examine(state: &mut Lifecycle, boundary: &WriteBoundary, report: impl Into<Report>, now: Instant) {
+    fn examine(state: &mut Lifecycle, boundary: &WriteBoundary, examination: Examination, now: Instant) {
         let examined = Examined {
             started: now,
             duration: Duration::ZERO,
-            report: Arc::new(report.into()),
+            examination: Arc::new(examination),
             other_guards: Arc::default(),
             observed: None,
             check_claims_after: None,
@@ -389,7 +412,7 @@ mod tests {
         let (boundary, passing, now) = (boundary(&spec), passing().await, Instant::now());
         let is_proven_by = |state: &mut Lifecycle, started| {
             examine(state, &boundary, passing.clone(), started);
-            state.evidence.findings.proof.is_some()
+            state.evidence.seen.proof.is_some()
         };
         for by_other_replica in [false, true] {
             let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
@@ -402,7 +425,7 @@ mod tests {
             } else {
                 state.withdraw("a server did not confirm", now);
             }
-            assert!(state.evidence.findings.proof.is_none() && state.publication.unreported.void.is_some());
+            assert!(state.evidence.seen.proof.is_none() && state.publication.unreported.void.is_some());
             assert!(!is_proven_by(&mut state, now));
             assert!(is_proven_by(&mut state, now + Duration::from_secs(1)));
         }
@@ -417,17 +440,15 @@ mod tests {
         let is_early_after = |state: &mut Lifecycle, applied_floor: Option<u64>| {
             let keys = applied_floor
                 .map(|applied_floor| with_fields!(KeyFences { estimated_count: 0, applied_floor }));
-            examine(state, &boundary, with_fields!(Report { keys, ..passing.clone().into() }), now);
+            examine(state, &boundary, Examination { keys, ..passing.clone() }, now);
             state.schedule.due <= now + REPAIR_DELAY
         };
         is_early_after(&mut state, None);
         for is_keyed in [true, false] {
-            assert!(state.evidence.findings.proof.is_some());
+            assert!(state.evidence.seen.proof.is_some());
             state.epoch_source_changed(now);
             let evidence = &state.evidence;
-            assert!(
-                evidence.findings.proof.is_none() && evidence.proven.is_none() && evidence.keys.is_none()
-            );
+            assert!(evidence.seen.proof.is_none() && evidence.proven.is_none() && evidence.keys.is_none());
             assert_eq!((evidence.is_keyed, state.schedule.due), (is_keyed, now));
             if is_keyed {
                 assert_eq!([0, 100].map(|applied| is_early_after(&mut state, Some(applied))), [true, false]);
@@ -455,13 +476,15 @@ mod tests {
         let (boundary, clean, now) = (postgres(), passing().await, Instant::now());
         let mut state = Lifecycle::new(&boundary, false, None, now, Timestamp::UNIX_EPOCH);
         let mut after = |found: &Examination, voids_proof| {
-            examine(&mut state, &boundary, with_fields!(Report { voids_proof, ..found.clone().into() }), now);
-            let findings = &state.evidence.findings;
-            (findings.proof.is_some(), findings.limits.len(), findings.not_durable.is_some())
+            examine(&mut state, &boundary, Examination { voids_proof, ..found.clone() }, now);
+            let seen = &state.evidence.seen;
+            (seen.proof.is_some(), seen.findings.limits().count(), seen.findings.has(&Reason::NotDurable))
         };
-        let limits = vec![NamedLimit { name: LimitName::FailoverMayForget, detail: String::new() }];
-        let limited = Examination { limits, not_durable: Some("fsync is off".into()), ..clean.clone() };
-        let incomplete = Examination { answers: None, unfinished: Some("timeout".into()), ..clean.clone() };
+        let mut limited = clean.clone();
+        limited.findings.push(Finding::limit(LimitName::FailoverMayForget, ""));
+        limited.findings.push(Finding::new(Reason::NotDurable, "fsync is off"));
+        let mut incomplete = Examination { answers: None, ..clean.clone() };
+        incomplete.findings.end_early(Obstacle::failure(None), "timeout");
         assert_eq!(after(&limited, false), (true, 1, true));
         assert_eq!(after(&incomplete, false), (true, 1, true));
         assert_eq!(after(&clean, false), (true, 0, false));

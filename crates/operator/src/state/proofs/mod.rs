@@ -15,7 +15,7 @@ mod schedule;
 mod store;
 
 pub(crate) use examination::ExaminationJob;
-pub(crate) use store::Proofs;
+pub(crate) use store::{PlannedExamination, Proofs};
 
 #[cfg(test)]
 mod tests;

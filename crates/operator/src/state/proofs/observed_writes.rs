@@ -7,14 +7,14 @@ use fencedlock_core::{
     util::text::{shorten, truncate_to_seconds},
     with_fields,
 };
-use fencedlock_store::Report;
+use fencedlock_store::Examination;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
 const MAX_WRITERS: usize = 16;
 const MAX_NAME: usize = 128;
 
 /// The counts of an examination that started at `started`, within the size limits of a status.
-pub(super) fn summarize(report: &Report, started: Timestamp) -> Option<Observed> {
+pub(super) fn summarize(report: &Examination, started: Timestamp) -> Option<Observed> {
     let mut writers: Vec<_> = report.observed_writers.iter().collect();
     writers.sort_by_key(|writer| (Reverse(writer.count), &writer.role, &writer.target));
     let bounded = |writer: &ObservedWriter| {
@@ -25,10 +25,10 @@ pub(super) fn summarize(report: &Report, started: Timestamp) -> Option<Observed>
             last_at: writer.last_at.as_ref().map(|at| Time(truncate_to_seconds(at.0))),
         })
     };
-    let would_refuse = report.examination.refused;
+    let would_refuse = report.refused;
     let observed = Observed {
         would_refuse,
-        last: report.examination.last_refused.as_deref().map(|last| shorten(last, MAX_MESSAGE)),
+        last: report.last_refused.as_deref().map(|last| shorten(last, MAX_MESSAGE)),
         counted_at: (would_refuse.is_some() || !writers.is_empty())
             .then(|| Time(truncate_to_seconds(started))),
         writers: writers.into_iter().take(MAX_WRITERS).map(bounded).collect(),

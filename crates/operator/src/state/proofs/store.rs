@@ -16,8 +16,8 @@ use fencedlock_core::{
     util::text::truncate_to_seconds,
     with_fields,
 };
-use fencedlock_rules::evidence::BoundaryFindings;
-use fencedlock_store::{Backends, Owner, Report, Urgency, proof, proof::OtherGuard};
+use fencedlock_rules::evidence::BoundaryEvidence;
+use fencedlock_store::{Backends, Examination, Owner, Urgency, proof, proof::OtherGuard};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -27,7 +27,7 @@ use super::{
     drills::drill_to_publish,
     evidence::{FenceMove, ProofEvidence, moved_after},
     examination::{ExaminationJob, Examined, Runner},
-    lifecycle::{Lifecycle, Next, Reconcile},
+    lifecycle::{Lifecycle, Next, Planning},
     observed_writes,
     publication::proof_to_publish,
 };
@@ -47,6 +47,12 @@ pub(crate) struct Proofs {
     /// The last move of each fence. It may precede the boundary's record, and outlasts a change of its spec.
     moved: Mutex<HashMap<Key, FenceMove>>,
     runner: Arc<Runner>,
+}
+
+/// The examination that [`Proofs::start_due`] may start.
+pub(crate) struct PlannedExamination {
+    job: ExaminationJob,
+    planning: Planning,
 }
 
 struct Record {
@@ -90,15 +96,13 @@ impl Proofs {
         self.moved.lock().get(key).cloned()
     }
 
-    /// Collects a finished examination and starts one if it is due. Returns the finished one's probe results
-    /// and the requeue delay.
-    pub(crate) fn drive(
+    /// Collects a finished examination. Returns its probe results, and the argument for [`Self::start_due`].
+    pub(crate) fn collect(
         &self,
         boundary: &WriteBoundary,
-        mut job: ExaminationJob,
+        job: ExaminationJob,
         date: Timestamp,
-        wake: impl FnOnce() + Send + 'static,
-    ) -> (Option<Vec<api::ProbeResult>>, Duration) {
+    ) -> (Option<Vec<api::ProbeResult>>, PlannedExamination) {
         let create = |previous: Option<Record>| Record {
             state: Lifecycle::new(
                 boundary,
@@ -118,22 +122,39 @@ impl Proofs {
                 // A queued examination has the former floor, and would only delay the one that applies the new one.
                 record.queued = None;
             }
-            let reconcile = Reconcile {
-                progress: run.collect(),
-                is_running: run.is_running(),
-                moved: self.last_move(&key_of(boundary)),
+            // Checked first: an examination that ends from here on is collected before another one starts.
+            let is_running = run.is_running();
+            let progress = run.collect();
+            let (probes, is_running) = match &progress {
+                Some(Progress::Done(examined)) => {
+                    let outcomes = examined.as_ref().map(|examined| proof::outcomes(&examined.examination));
+                    (outcomes.as_deref().map(proof::results), run.is_running())
+                }
+                _ => (None, is_running),
+            };
+            let moved = self.last_move(&key_of(boundary));
+            let planning = Planning {
+                attempt: record.apply(|state, now| state.collected(boundary, progress, moved, now, date)),
+                is_running,
                 moved_by: job.request.moved_by,
                 expects_claims: job.expect_claims_every.is_some(),
             };
-            let probes = match &reconcile.progress {
-                Some(Progress::Done(Some(examined))) => {
-                    Some(proof::results(&proof::outcomes(&examined.report.examination)))
-                }
-                _ => None,
-            };
-            match record.apply(|state, now| state.reconciled(boundary, reconcile, now, date)) {
-                Next::Wait(wait) => return (probes, wait),
-                Next::AwaitExamination => return (probes, job.timeout),
+            (probes, PlannedExamination { job, planning })
+        })
+    }
+
+    /// Starts the examination if it is due. Returns the requeue delay.
+    pub(crate) fn start_due(
+        &self,
+        boundary: &WriteBoundary,
+        PlannedExamination { mut job, planning }: PlannedExamination,
+        date: Timestamp,
+        wake: impl FnOnce() + Send + 'static,
+    ) -> Option<Duration> {
+        self.records.resume(boundary, |record, run| {
+            match record.apply(|state, now| state.plan(boundary, &planning, now, date)) {
+                Next::Wait(wait) => return wait,
+                Next::AwaitExamination => return job.timeout,
                 Next::Examine { ends_backoff: true } => run.discard(),
                 Next::Examine { ends_backoff: false } => {}
             }
@@ -142,8 +163,20 @@ impl Proofs {
                 (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
             run.start(Arc::clone(&self.runner).examine(job, urgency, dequeue, date), wake);
-            (probes, timeout)
+            timeout
         })
+    }
+
+    /// Both steps of a reconcile. Returns the requeue delay.
+    #[cfg(test)]
+    pub(super) fn drive(
+        &self,
+        boundary: &WriteBoundary,
+        job: ExaminationJob,
+        date: Timestamp,
+    ) -> Option<Duration> {
+        let (_, planned) = self.collect(boundary, job, date);
+        self.start_due(boundary, planned, date, || ())
     }
 
     /// Makes an examination due now, because the boundary changed.
@@ -221,7 +254,7 @@ impl Proofs {
     }
 
     /// The evidence for a boundary's verdict.
-    pub(crate) fn evidence(&self, boundary: &WriteBoundary, date: Timestamp) -> BoundaryFindings {
+    pub(crate) fn evidence(&self, boundary: &WriteBoundary, date: Timestamp) -> BoundaryEvidence {
         let read = |evidence: &ProofEvidence| {
             evidence.for_verdict(boundary, self.last_move(&key_of(boundary)), date)
         };
@@ -242,9 +275,9 @@ impl Proofs {
         self.moved_to(key).or_else(|| self.records.with(key, |record| record.state.evidence.last_fence())?)
     }
 
-    /// The report of this process's last examination of the boundary, if any.
-    pub(crate) fn last(&self, boundary: &WriteBoundary) -> Option<Arc<Report>> {
-        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.report)))
+    /// The result of this process's last examination of the boundary, if any.
+    pub(crate) fn last(&self, boundary: &WriteBoundary) -> Option<Arc<Examination>> {
+        self.current(boundary, |state| Some(Arc::clone(&state.evidence.last.as_ref()?.examination)))
     }
 
     /// The results that await [`Proofs::mark_reported`]. Omits a fence reading if the fence has moved since.
@@ -324,9 +357,9 @@ impl Proofs {
         })
     }
 
-    /// What this process's examinations found for `status.problems`, if one has ended.
-    pub(crate) fn problems(&self, boundary: &WriteBoundary) -> Option<Vec<api::Problem>> {
-        self.current(boundary, |state| state.evidence.problems())
+    /// Whether this process has ended an examination of the boundary's current spec.
+    pub(crate) fn has_result(&self, boundary: &WriteBoundary) -> bool {
+        self.current(boundary, |state| Some(state.evidence.has_result())).unwrap_or(false)
     }
 
     /// The guards of other boundaries that a boundary's last examination saw.
@@ -350,7 +383,7 @@ impl Proofs {
 mod tests {
     use fencedlock_memory::{Behaviour, Memory};
     use fencedlock_store::{
-        Backend, ExamineRequest, Handover, MovedBy, Observation, QueuedReport, StoreError,
+        Backend, ExamineRequest, Handover, MovedBy, Observation, QueuedExamination, StoreError,
     };
     use futures::future::BoxFuture;
     use k8s_openapi::jiff::SignedDuration;
@@ -383,7 +416,7 @@ mod tests {
         let timeout = Duration::from_mins(1);
         let drive = || {
             let work = job(db.clone(), timeout, true);
-            proofs.drive(&boundary, work, Timestamp::now(), || ())
+            proofs.drive(&boundary, work, Timestamp::now())
         };
         let key = key_of(&boundary);
         drive();
@@ -419,7 +452,7 @@ mod tests {
             &'a self,
             request: &'a ExamineRequest,
             urgency: Urgency,
-        ) -> BoxFuture<'a, QueuedReport<'a>> {
+        ) -> BoxFuture<'a, QueuedExamination<'a>> {
             if urgency == Urgency::Routine {
                 Box::pin(std::future::pending())
             } else {
@@ -436,7 +469,7 @@ mod tests {
         let key = key_of(&boundary);
         let drive = async |is_current: bool| {
             let work = job(Congested(db.clone()), timeout, is_current);
-            proofs.drive(&boundary, work, Timestamp::now(), || ());
+            proofs.drive(&boundary, work, Timestamp::now());
             proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout * 2).await;
             (proofs.records.jobs.is_running(&key), db.examinations())
         };
@@ -456,7 +489,7 @@ mod tests {
         let drive = |floor| {
             let mut work = job(Congested(Memory::default()), timeout, true);
             work.request.moved_by = MovedBy::Owners { floor, newest: None };
-            proofs.drive(&boundary, work, Timestamp::now(), || ());
+            proofs.drive(&boundary, work, Timestamp::now());
             proofs.records.with(&key, |record| record.queued.as_ref().map(|(urgency, _)| *urgency)).unwrap()
         };
         // Nothing is awaited, so the examination stays in the queue.
@@ -521,7 +554,7 @@ mod tests {
             proofs.apply(&key, |state, now| state.schedule.due = now);
             for _ in 0..2 {
                 let work = job(db.clone(), timeout, true);
-                proofs.drive(&boundary(&proven), work, Timestamp::now(), || ());
+                proofs.drive(&boundary(&proven), work, Timestamp::now());
                 proofs.records.jobs.wait_until_idle(std::slice::from_ref(&key), timeout).await;
             }
         };

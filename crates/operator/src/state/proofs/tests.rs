@@ -11,11 +11,11 @@ use fencedlock_memory::Memory;
 use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate},
     evidence::{Evidence, LockState},
+    finding::{Finding, Obstacle, Reason},
 };
 use fencedlock_store::{
-    Backend, ExamineError, ExamineRequest, Fence, Handover, MovedBy, Observation, Owner, QueuedReport,
-    Report, StoreError, Urgency,
-    proof::{Bypass, NamedLimit},
+    Backend, Examination, ExamineError, ExamineRequest, Fence, Handover, MovedBy, Observation, Owner,
+    QueuedExamination, StoreError, Urgency,
 };
 use futures::future::BoxFuture;
 use k8s_openapi::jiff::Timestamp;
@@ -28,7 +28,7 @@ use crate::{
     state::proofs::{ExaminationJob, Proofs},
 };
 
-type Reply = oneshot::Sender<Result<Report, ExamineError>>;
+type Reply = oneshot::Sender<Result<Examination, ExamineError>>;
 
 /// A backend whose examinations run until the test replies. It holds the description of the running one.
 #[derive(Debug, Default)]
@@ -47,8 +47,8 @@ impl Backend for Scripted {
         &'a self,
         request: &'a ExamineRequest,
         urgency: Urgency,
-    ) -> BoxFuture<'a, QueuedReport<'a>> {
-        let report: QueuedReport<'a> = Box::pin(async move {
+    ) -> BoxFuture<'a, QueuedExamination<'a>> {
+        let report: QueuedExamination<'a> = Box::pin(async move {
             let (reply, result) = oneshot::channel();
             let description = format!("{urgency:?}{}", if request.repair { " repair" } else { "" });
             assert!(self.0.lock().replace((description, reply)).is_none(), "two examinations run at once");
@@ -99,7 +99,7 @@ impl Scenario {
             gate: Arc::default(),
             is_current: Box::new(|| true),
         };
-        let (_, wait) = self.proofs.drive(&self.boundary, job, self.now(), || ());
+        let wait = self.proofs.drive(&self.boundary, job, self.now()).unwrap();
         tick().await;
         wait
     }
@@ -115,7 +115,7 @@ impl Scenario {
             evidence: &Evidence::Seen(Box::new(findings)),
             now: self.now(),
         };
-        evaluate(&facts, &[]).reason
+        evaluate(&facts).reason
     }
 
     /// Replaces fields of the status.
@@ -170,7 +170,7 @@ impl Scenario {
     }
 
     /// Ends the running examination, or else a new one, and collects its result.
-    async fn examine(&self, result: Result<Report, ExamineError>) {
+    async fn examine(&self, result: Result<Examination, ExamineError>) {
         if self.backend.0.lock().is_none() {
             self.proofs.examine_now(&key_of(&self.boundary));
             self.drive().await;
@@ -210,31 +210,35 @@ async fn tick() {
 }
 
 /// The result of an examination. `number` is the epoch of the fence and the counter of refused writes.
-async fn result(name: &str, number: u64) -> Result<Report, ExamineError> {
-    let mut report =
+async fn result(name: &str, number: u64) -> Result<Examination, ExamineError> {
+    let mut found =
         Memory::default().examine(&ExamineRequest::default(), Urgency::Routine).await.await.unwrap();
-    let found = &mut report.examination;
+
     found.fence = Epoch::new(number).ok().map(|epoch| Fence { epoch, holder: None });
     found.refused = Some(number);
     if matches!(name, "incomplete" | "voiding" | "failover" | "draining" | "unenrolled") {
-        (found.answers, found.unfinished) = (None, Some("interrupted".into()));
+        let reason = match name {
+            "draining" => reason::DRAINING,
+            "unenrolled" => reason::NOT_ENROLLED,
+            _ => reason::INCONCLUSIVE,
+        };
+        found.answers = None;
+        found.findings.end_early(Obstacle::named(reason), "interrupted");
     }
     let error = StoreError::unreachable("down");
     match name {
         "pass" | "incomplete" => {}
         "timeout" => return Err(ExamineError::Inconclusive(error)),
         "rejected" => return Err(ExamineError::VoidsProof(error)),
-        "bypass" => found.bypasses.push(Bypass { by_writer: true, text: "a bypass".into() }),
-        "altered" => found.guard_altered = Some("disabled".into()),
-        "limited" => found.limits.push(NamedLimit { name: LimitName::FailoverMayForget, detail: "x".into() }),
+        "bypass" => found.findings.push(Finding::bypass(true, "a bypass")),
+        "altered" => found.findings.push(Finding::new(Reason::GuardAltered, "disabled")),
+        "limited" => found.findings.push(Finding::limit(LimitName::FailoverMayForget, "x")),
         "failover" => found.server = "another".into(),
-        "voiding" => report.voids_proof = true,
-        "draining" => (report.voids_proof, report.unproven_reason) = (true, Some(reason::DRAINING)),
-        "unenrolled" => (report.voids_proof, report.unproven_reason) = (true, Some(reason::NOT_ENROLLED)),
-        "keys" => report.keys = Some(with_fields!(KeyFences { estimated_count: 1, applied_floor: number })),
+        "voiding" | "draining" | "unenrolled" => found.voids_proof = true,
+        "keys" => found.keys = Some(with_fields!(KeyFences { estimated_count: 1, applied_floor: number })),
         _ => panic!("unknown event {name}"),
     }
-    Ok(report)
+    Ok(found)
 }
 
 async fn check(rows: &[(&str, &str)]) {

@@ -20,7 +20,10 @@ use fencedlock_postgres::{
     trigger,
 };
 use fencedlock_store::{Activation, Backend, ConnectionSource};
-use fencedlock_test_servers::postgres::{Db, activate, claim, examine, is_proven, sqlstate, text};
+use fencedlock_test_servers::{
+    FindingsExt,
+    postgres::{Db, activate, claim, examine, is_proven, sqlstate, text},
+};
 use serde_json::json;
 use tokio_postgres::Client;
 
@@ -803,7 +806,7 @@ async fn the_ledger_is_proven_with_the_tables_of_its_boundary() {
     let fixture = Fixture::open().await;
     let examined = examine(&fixture.boundary).await;
     assert!(is_proven(&examined), "{examined:?}");
-    assert!(examined.bypasses.is_empty(), "{:?}", examined.bypasses);
+    assert!(examined.bypasses().is_empty(), "{:?}", examined.bypasses());
     assert!(fixture.boundary.observe().await.unwrap().trusted);
 }
 

@@ -4,7 +4,7 @@
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::{ExamineError, ExamineRequest};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Server, is_proven},
 };
 
@@ -51,7 +51,7 @@ async fn writes_survive_a_renamed_table_and_a_restricted_replaced_or_dropped_ope
         guarded.world.admin("alter table renamed rename to t").await;
         guarded.world.db.operator += "_new";
         let examined = guarded.boundary("uid").examine_now(&guarded.request()).await.unwrap();
-        assert_eq!((is_proven(&examined), &examined.guard_altered), (mode == GuardMode::Enforce, &None));
+        assert_eq!((is_proven(&examined), &examined.guard_altered()), (mode == GuardMode::Enforce, &None));
         assert_eq!(write(&worker, &owner).await, "ok");
     }
 }
@@ -74,7 +74,8 @@ async fn a_guard_that_cannot_run_is_reported_and_repaired() {
             let worker = guarded.world.worker().await;
             assert_eq!(write(&worker, &owner).await, if is_enforcing { failure } else { "ok" }, "{case}");
 
-            let finding = boundary.examine_now(&guarded.request()).await.unwrap().guard_altered.expect(&case);
+            let finding =
+                boundary.examine_now(&guarded.request()).await.unwrap().guard_altered().expect(&case);
             assert!(
                 finding.contains(if is_enforcing { "are failing" } else { "counts no writes" }),
                 "{finding}"
@@ -82,7 +83,7 @@ async fn a_guard_that_cannot_run_is_reported_and_repaired() {
             let repaired =
                 boundary.examine_now(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();
             assert_eq!(
-                (is_proven(&repaired), &repaired.guard_altered),
+                (is_proven(&repaired), &repaired.guard_altered()),
                 (is_enforcing, &None),
                 "{repaired:#?}"
             );
@@ -97,7 +98,8 @@ async fn a_dropped_sequence_of_keys_is_reported_and_epochs_continue() {
     let boundary = guarded.boundary("uid");
     for (sequence, next) in [("epoch", 3), ("floor", 4)] {
         guarded.world.admin(&format!("drop sequence BASE_{sequence}")).await;
-        let finding = boundary.examine_now(&guarded.request()).await.unwrap().guard_altered.expect(sequence);
+        let finding =
+            boundary.examine_now(&guarded.request()).await.unwrap().guard_altered().expect(sequence);
         assert!(finding.contains("takeovers are failing"), "{finding}");
         let repaired =
             boundary.examine_now(&ExamineRequest { repair: true, ..guarded.request() }).await.unwrap();

@@ -9,7 +9,7 @@ use fencedlock_core::{
 use fencedlock_postgres::remove;
 use fencedlock_store::{Activation, ConnectionSource, ExamineError, Owner};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Server, activate, claim, examine, is_proven},
 };
 use serde_json::json;
@@ -99,7 +99,7 @@ async fn removing_a_role_from_shared_with_waits_for_its_open_write() {
     assert_eq!([run(&worker, "begin").await, run(&worker, WRITE).await], ["ok", "ok"]);
     world.spec["sharedWith"] = json!([world.web]);
     world.generation += 1;
-    assert!(!world.report().await.is_ok_and(|report| is_proven(&report.examination)));
+    assert!(!world.report().await.is_ok_and(|report| is_proven(&report)));
     run(&worker, "commit").await;
     assert!(is_proven(&world.examine().await));
     assert_eq!(run(&worker, WRITE).await, "FL001");
@@ -302,9 +302,9 @@ async fn the_printed_script_installs_what_the_operator_expects() {
             world.db.admin.batch_execute(&printed(&world, &["--database-epochs"])).await.unwrap();
         }
         let examined = world.examine().await;
-        assert_eq!((&examined.guard_altered, &examined.unfinished), (&None, &None));
+        assert_eq!((&examined.guard_altered(), &examined.unfinished()), (&None, &None));
         assert_eq!(is_proven(&examined), mode == GuardMode::Enforce, "{examined:#?}");
-        assert!(examined.notes.iter().all(|note| !note.contains("not deleted")), "{:?}", examined.notes);
+        assert!(examined.notes().iter().all(|note| !note.contains("not deleted")), "{:?}", examined.notes());
         assert_eq!(unclaimed_write(&world, "queue").await, queue);
     }
     let worker = world.worker().await;

@@ -8,7 +8,7 @@ use fencedlock_store::{
     Activation, Backend, Change, ConnectionSource, ExamineError, ExamineRequest, MovedBy,
 };
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{POLL_PERIOD, Server, activate, claim, is_proven},
 };
 use fencedlock_testkit::{TIMEOUT, eventually};
@@ -361,7 +361,7 @@ async fn an_observing_guard_refuses_nothing_when_it_is_opened_or_adopts_an_opene
     let worker = guarded.world.worker().await;
     for uid in ["second", "third"] {
         let examined = guarded.boundary(uid).examine_now(&guarded.request()).await.unwrap();
-        assert_eq!(examined.guard_altered, None);
+        assert_eq!(examined.guard_altered(), None);
         guarded.boundary(uid).open().await.unwrap();
         assert_eq!([write(&worker, "").await, write(&worker, &claim(1, "a")).await], ["ok", "ok"]);
     }
@@ -414,9 +414,9 @@ async fn the_privilege_to_open_a_guard_is_a_bypass() {
     guarded.world.admin("grant update on BASE_opened to APP").await;
     // The examination that closes the guard reports it too.
     guarded.boundary("uid").open().await.unwrap();
-    let bypasses = guarded.world.examine().await.bypasses;
+    let bypasses = guarded.world.examine().await.bypasses();
     assert!(
-        bypasses.iter().any(|bypass| bypass.by_writer && bypass.text.contains("_opened")),
+        bypasses.iter().any(|bypass| bypass.is_writer_bypass() && bypass.message.contains("_opened")),
         "{bypasses:?}"
     );
 }

@@ -3,7 +3,7 @@
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_store::proof::{Outcome, Probe};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Server, activate, claim, examine, is_proven},
 };
 use serde_json::json;
@@ -130,8 +130,11 @@ async fn a_writer_that_needs_no_claim_is_a_limit() {
         assert!(!limits(&world.examine().await).contains(&LimitName::UnclaimedWritesPass));
         world.admin(sql).await;
         let examined = world.examine().await;
-        let limit = examined.limits.iter().find(|limit| limit.name == LimitName::UnclaimedWritesPass);
-        assert!(limit.is_some_and(|limit| limit.detail.contains(cause)), "{sql}: {examined:#?}");
+        let limit = examined
+            .limits()
+            .into_iter()
+            .find(|limit| limit.limit_name().unwrap() == LimitName::UnclaimedWritesPass);
+        assert!(limit.is_some_and(|limit| limit.message.contains(cause)), "{sql}: {examined:#?}");
         assert!(is_proven(&examined), "{sql}: {examined:#?}");
     }
 }
@@ -171,16 +174,16 @@ async fn bypasses_of_shared_tables_and_keys_are_reported() {
     ] {
         let world = World::with_keys().await;
         world.admin(sql).await;
-        let found = world.examine().await.bypasses;
+        let found = world.examine().await.bypasses();
         assert!(
-            found.iter().any(|found| found.by_writer == by_writer && found.text.contains(words)),
+            found.iter().any(|found| found.is_writer_bypass() == by_writer && found.message.contains(words)),
             "{sql}: {found:?}"
         );
     }
     let world = World::with_keys().await;
     world.admin("alter table BASE_keys set unlogged").await;
     assert!(
-        world.examine().await.not_durable.is_some_and(|cause| cause.contains("keys' fences is UNLOGGED"))
+        world.examine().await.not_durable().is_some_and(|cause| cause.contains("keys' fences is UNLOGGED"))
     );
 }
 
@@ -236,7 +239,7 @@ async fn an_altered_trigger_is_reported_and_repaired() {
         let mut world = World { has_keys: true, ..World::new().await };
         world.declare("sharedTables", json!([{"schema": "public", "name": "t", "keyColumn": "id"}])).await;
         world.admin(&sql).await;
-        assert!(world.examine().await.guard_altered.is_some(), "{sql}");
+        assert!(world.examine().await.guard_altered().is_some(), "{sql}");
         let mut request = world.request(0);
         request.repair = true;
         let repaired = world.boundary().examine_now(&request).await.unwrap();
@@ -273,9 +276,9 @@ async fn a_wrong_declaration_names_its_field_and_refuses_no_healthy_writer() {
 #[tokio::test]
 async fn roles_that_would_be_refused_are_named() {
     let world = World::new().await;
-    assert!(world.examine().await.notes.iter().all(|note| !note.contains("sharedWith")));
+    assert!(world.examine().await.notes().iter().all(|note| !note.contains("sharedWith")));
     world.admin("create role WEB_cron login; grant update (v) on t to WEB_cron").await;
-    let notes = world.examine().await.notes;
+    let notes = world.examine().await.notes();
     assert!(notes.iter().any(|note| note.contains(&format!("of \"{}_cron\"", world.web))), "{notes:?}");
 }
 
@@ -283,7 +286,7 @@ async fn roles_that_would_be_refused_are_named() {
 async fn an_exclusive_guard_and_a_second_source_of_epochs_conflict() {
     let conflict = async |world: &World, boundary, lock| {
         let examined = world.boundary_of(boundary, lock).examine_now(&world.request(0)).await.unwrap();
-        examined.shared.unwrap_or_default()
+        examined.shared().unwrap_or_default()
     };
     let world = World::new().await;
     world.db.fenced(1, "a").await;
@@ -323,7 +326,7 @@ async fn mode_observe_counts_and_neither_refuses_nor_terminates() {
         assert_eq!(attempt(&b, claim, sql).await, "ok", "{claim} {sql}");
     }
     let report = world.report().await.unwrap();
-    assert_eq!(report.examination.refused, Some(5));
+    assert_eq!(report.refused, Some(5));
     assert_eq!(
         report.observed_writers.iter().map(|writer| &writer.role).collect::<Vec<_>>(),
         [&world.db.writer]
@@ -349,11 +352,8 @@ async fn no_key_appears_in_a_report_or_an_error() {
         .unwrap_err();
     let report = world.report().await.unwrap();
     assert_eq!(report.keys.map(|keys| keys.estimated_count), Some(1));
-    assert_eq!(
-        report.examination.fence.as_ref().map(|fence| (fence.epoch.get(), &fence.holder)),
-        Some((2, &None))
-    );
-    assert_eq!(limits(&report.examination), [LimitName::NoClaimSeen, LimitName::TicketOrderNotChecked]);
+    assert_eq!(report.fence.as_ref().map(|fence| (fence.epoch.get(), &fence.holder)), Some((2, &None)));
+    assert_eq!(limits(&report), [LimitName::NoClaimSeen, LimitName::TicketOrderNotChecked]);
     let everything = format!("{report:?} {refused:?} {stale:?}");
     assert!(!everything.contains("secret-key"), "{everything}");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::{Activation, MovedBy};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{activate, claim, is_proven},
 };
 use fencedlock_testkit::eventually;
@@ -82,13 +82,13 @@ async fn a_stalled_owner_that_cannot_be_terminated_is_reported_until_the_master_
             )
             .await;
         let report = world.report().await.unwrap();
-        assert_eq!(report.cannot_terminate, None, "a member of the writer role may terminate its sessions");
+        assert_eq!(report.cannot_terminate(), None, "a member of the writer role may terminate its sessions");
 
         world.admin("create role APP_login login password 'APP_login' in role APP").await;
         let report = world.report().await.unwrap();
         let remedy = format!("GRANT pg_signal_backend TO \"{}\"", world.db.operator);
-        assert!(report.cannot_terminate.as_ref().is_some_and(|text| text.contains(&remedy)), "{report:#?}");
-        assert!(is_proven(&report.examination), "{report:#?}");
+        assert!(report.cannot_terminate().as_ref().is_some_and(|text| text.contains(&remedy)), "{report:#?}");
+        assert!(is_proven(&report), "{report:#?}");
 
         world.spec["patience"] = json!("200ms");
         world.generation += 1;
@@ -110,7 +110,7 @@ async fn a_stalled_owner_that_cannot_be_terminated_is_reported_until_the_master_
         assert_ne!(run(&stalled, "select 1").await, "1");
         world.spec["patience"] = json!("1m");
         world.generation += 1;
-        assert_eq!(world.report().await.unwrap().cannot_terminate, None);
+        assert_eq!(world.report().await.unwrap().cannot_terminate(), None);
     };
     tokio::join!(case(false), case(true));
 }
@@ -121,7 +121,7 @@ async fn takes_terminate_with_the_privileges_of_the_role_that_installed_them() {
         let world = World { has_keys, ..World::new().await };
         let mut request = world.request(0);
         request.moved_by = MovedBy::Owners { floor: 0, newest: None };
-        let obstacle = async || world.boundary().report(&request).await.unwrap().cannot_terminate;
+        let obstacle = async || world.boundary().report(&request).await.unwrap().cannot_terminate();
         assert_eq!(obstacle().await, None);
         let name = format!(
             "select oid::regproc from pg_proc where proname ~ '[_:]{function}$' and prosecdef and prosrc !~ 'canary'"

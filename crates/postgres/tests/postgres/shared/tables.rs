@@ -1,7 +1,7 @@
 //! Scripted cases for shared tables under a lock with a Lease.
 
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Server, activate, claim},
 };
 use serde_json::json;
@@ -92,7 +92,7 @@ async fn several_locks_guard_one_table(mut world: World) -> Vec<String> {
     take_over(&world, 2, "b").await;
     let other = world.boundary_of("other", "rewriter");
     activate(&other, 7, "y").await;
-    assert_eq!(other.examine_now(&world.request(0)).await.unwrap().shared, None);
+    assert_eq!(other.examine_now(&world.request(0)).await.unwrap().shared(), None);
     let worker = world.worker().await;
     let (old, new) = (claim(1, "a"), claim(2, "b"));
     let mut results = Vec::new();

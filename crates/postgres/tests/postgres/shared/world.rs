@@ -2,9 +2,9 @@
 
 use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_postgres::Postgres;
-use fencedlock_store::{ExamineError, ExamineRequest, MovedBy, Report, proof::Examination};
+use fencedlock_store::{Examination, ExamineError, ExamineRequest, MovedBy};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, text, until},
 };
 use serde_json::{Value, json};
@@ -73,12 +73,12 @@ impl World {
         ExamineRequest { moved_by, ..ExamineRequest::default() }
     }
 
-    pub async fn report(&self) -> Result<Report, ExamineError> {
+    pub async fn report(&self) -> Result<Examination, ExamineError> {
         self.boundary().report(&self.request(0)).await
     }
 
     pub async fn examine(&self) -> Examination {
-        self.report().await.unwrap().examination
+        self.report().await.unwrap()
     }
 
     /// Changes the declaration and examines the boundary, which installs it.
@@ -183,7 +183,7 @@ pub async fn take(client: &Client, key: &str) -> String {
 }
 
 pub fn limits(examination: &Examination) -> Vec<LimitName> {
-    examination.limits.iter().map(|limit| limit.name).collect()
+    examination.limits().iter().map(|limit| limit.limit_name().unwrap()).collect()
 }
 
 /// The results of a case in one line, with `claim` for each claim.

@@ -11,7 +11,7 @@ use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate},
     evidence::{Evidence, LockState},
 };
-use fencedlock_store::{ExamineRequest, Report, proof::conclude};
+use fencedlock_store::{Examination, ExamineRequest, proof::conclude};
 use fencedlock_test_servers::{
     BackendExt,
     postgres::{Server, activate, claim},
@@ -92,7 +92,7 @@ impl Application {
     }
 
     /// `is_known` states that the guard was installed before.
-    pub async fn report(&self, is_known: bool) -> Report {
+    pub async fn report(&self, is_known: bool) -> Examination {
         self.boundary().report(&ExamineRequest { is_known, ..self.world.request(0) }).await.unwrap()
     }
 
@@ -102,8 +102,7 @@ impl Application {
             "postgres": self.world.spec});
         let spec: WriteBoundarySpec = serde_json::from_value(spec).unwrap();
         let now = Timestamp::now();
-        let (findings, _) =
-            conclude(&self.report(true).await.examination, None, Some(self.world.generation), now);
+        let (findings, _) = conclude(&self.report(true).await, None, Some(self.world.generation), now);
         let lock = if self.world.has_keys {
             LockState::Taken
         } else {
@@ -119,7 +118,7 @@ impl Application {
             evidence: &evidence,
             now,
         };
-        let evaluation = evaluate(&input, &[]);
+        let evaluation = evaluate(&input);
         (format!("{:?} {}", evaluation.verdict, evaluation.reason), evaluation.message)
     }
 

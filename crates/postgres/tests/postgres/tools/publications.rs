@@ -9,7 +9,7 @@ use fencedlock_core::{
 };
 use fencedlock_store::{ExamineRequest, Owner};
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Db, Server, connect, is_proven, text, until},
 };
 use fencedlock_testkit::eventually;
@@ -71,9 +71,9 @@ impl Subscriber {
 async fn assert_withheld(application: &Application) {
     let before = application.world.admin(GUARD_TABLES).await;
     let report = application.report(false).await;
-    assert_eq!(report.unproven_reason, Some(reason::SIDE_EFFECT_NOT_ACCEPTED), "{report:?}");
-    assert!(report.voids_proof && !is_proven(&report.examination));
-    let message = report.examination.unfinished.unwrap();
+    assert_eq!(report.unproven_reason(), Some(reason::SIDE_EFFECT_NOT_ACCEPTED), "{report:?}");
+    assert!(report.voids_proof && !is_proven(&report));
+    let message = report.unfinished().unwrap();
     assert!(
         message.contains("spec.acceptSideEffects lists PublishedTables: publication \"everything\""),
         "{message}"
@@ -136,7 +136,7 @@ async fn an_installed_guard_is_only_reported_and_gains_no_table() {
         application.take_over(9).await;
         application.check("CREATE PUBLICATION").await;
         let is_reported = |notes: Vec<String>| notes.iter().any(|note| note.contains("PublishedTables"));
-        assert!(is_reported(application.report(true).await.examination.notes));
+        assert!(is_reported(application.report(true).await.notes()));
 
         // Mode Enforce adds a canary, and keys add their fences.
         (application.world.mode, application.world.has_keys) = (GuardMode::Enforce, true);
@@ -146,8 +146,8 @@ async fn an_installed_guard_is_only_reported_and_gains_no_table() {
         assert_eq!(application.writes().await, ["ok", "ok", stale]);
 
         application.additions = json!({"acceptSideEffects": ["PublishedTables"]});
-        let examination = application.report(true).await.examination;
-        assert!(is_proven(&examination) && !is_reported(examination.notes));
+        let examination = application.report(true).await;
+        assert!(is_proven(&examination) && !is_reported(examination.notes()));
     }
 }
 
@@ -207,9 +207,9 @@ async fn the_copy_of_a_conditional_update_is_not_published() {
     let examination = boundary.examine_now(&ExamineRequest::default()).await.unwrap();
     assert!(is_proven(&examination), "{examination:?}");
     assert!(
-        examination.notes.iter().any(|note| note.contains("a temporary copy")),
+        examination.notes().iter().any(|note| note.contains("a temporary copy")),
         "{:?}",
-        examination.notes
+        examination.notes()
     );
     subscriber.follows("report", 10).await;
     subscriber.end().await;

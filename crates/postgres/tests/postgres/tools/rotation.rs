@@ -3,7 +3,7 @@
 use fencedlock_core::api::{GuardMode, LimitName, WritesPerEpoch};
 use fencedlock_store::ExamineRequest;
 use fencedlock_test_servers::{
-    BackendExt,
+    BackendExt, FindingsExt,
     postgres::{Server, is_proven, text},
 };
 use serde_json::{Value, json};
@@ -94,7 +94,7 @@ async fn an_exemption_extends_to_members_for_a_conditional_update() {
     let additions = json!({"postgres": {"exemptMembersOf": [format!("{writer}_dba")]}});
     let boundary = boundary.with_additions(serde_json::from_value(additions).unwrap());
     let report = boundary.report(&ExamineRequest::default()).await.unwrap();
-    assert!(is_proven(&report.examination), "{report:?}");
+    assert!(is_proven(&report), "{report:?}");
     assert_eq!(report.exempt_logins, Some(vec![format!("{writer}_v1")]));
 }
 
@@ -113,20 +113,20 @@ async fn members_of_the_one_role_inherit_its_limit_and_nothing_more() {
         "FL002"
     );
     assert_eq!(run(&login, &format!("set fencedlock.claim = 'team/writer=8@worker'; {WRITE}")).await, "ok");
-    let examination = application.report(true).await.examination;
-    assert!(is_proven(&examination), "{:?}", examination.bypasses);
+    let examination = application.report(true).await;
+    assert!(is_proven(&examination), "{:?}", examination.bypasses());
     assert_eq!(limits(&examination), [LimitName::UnclaimedWritesPass]);
 
     application.world.admin("grant trigger on t to APP_v1").await;
-    let bypasses = application.report(true).await.examination.bypasses;
-    assert!(bypasses.len() == 1 && bypasses[0].text.contains("has TRIGGER"), "{bypasses:?}");
+    let bypasses = application.report(true).await.bypasses();
+    assert!(bypasses.len() == 1 && bypasses[0].message.contains("has TRIGGER"), "{bypasses:?}");
 }
 
 #[tokio::test]
 async fn an_exemption_that_matches_no_role_is_reported() {
     let mut application = with_administrator().await;
     let unknown = async |application: &Application| {
-        application.report(true).await.examination.notes.into_iter().find(|note| note.contains("no role"))
+        application.report(true).await.notes().into_iter().find(|note| note.contains("no role"))
     };
     assert_eq!(unknown(&application).await, None);
     application.world.spec["exemptRoles"]

@@ -12,7 +12,8 @@ fn database(name: &str, highest: u64, applied_floor: Option<u64>) -> BoundaryEnt
         "status": {"verdict": "Proven", "fence": {"epoch": highest}, "keys": keys,
             "proof": {"provenAt": at(0).to_string(), "server": "s", "guard": "g", "contract": "AfterActivation"}}});
     let object: WriteBoundary = serde_json::from_value(object).unwrap();
-    let evidence = Evidence::Seen(Box::new(evidence::from_status(object.status.as_ref().unwrap()).0));
+    let evidence =
+        Evidence::Seen(Box::new(recorded_findings::from_status(object.status.as_ref().unwrap()).0));
     let state = BoundaryEntryState::Present {
         object: Arc::new(object),
         field_errors: vec![],

@@ -1,13 +1,16 @@
 //! Decisions for a lock with a ServiceAccount boundary.
 
 use fencedlock_core::api::LimitName;
-use fencedlock_rules::evidence::BoundaryFindings;
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Obstacle, Reason},
+};
 use serde_json::Value;
 
 use super::*;
 
 /// A proven ServiceAccount boundary, with `extra` merged into its spec and `change` applied to its findings.
-fn account(extra: &Value, change: impl FnOnce(&mut BoundaryFindings)) -> BoundaryEntry {
+fn account(extra: &Value, change: impl FnOnce(&mut BoundaryEvidence)) -> BoundaryEntry {
     let mut spec = json!({"lockRef": {"name": "a"}, "type": "ServiceAccount", "mode": "Enforce",
         "serviceAccount": {"name": "controller"}});
     spec.as_object_mut().unwrap().extend(extra.as_object().unwrap().clone());
@@ -97,7 +100,7 @@ fn backend_reasons_reach_the_lock_and_only_a_drain_causes_no_warning() {
         let mut snapshot = pending(account(&json!({}), |_| ()));
         snapshot.boundaries = vec![account(&json!({}), |findings| {
             findings.proof = None;
-            findings.set_unproven(cause, "the cause");
+            findings.findings.push(Finding::new(Reason::Unproven(Obstacle::named(cause)), "the cause"));
         })];
         let decision = decision_for(&snapshot);
         assert_eq!((row(&decision).0, row(&decision).1), (Verdict::Unproven, cause));
@@ -118,8 +121,11 @@ fn each_limit_needs_an_acceptance_and_weak_settings_give_no_contract() {
         (json!({"name": "c"}), LimitName::OtherIdentitiesNotFenced, full),
         (json!({"name": "c"}), LimitName::ExternalEffectsNotFenced, full),
     ] {
-        let evaluate =
-            |spec: &Value| decision_for(&pending(account(spec, |findings| findings.limits = vec![limit])));
+        let evaluate = |spec: &Value| {
+            decision_for(&pending(account(spec, |findings| {
+                findings.findings.push(Finding::limit(limit, ""));
+            })))
+        };
         let mut spec = json!({"serviceAccount": settings});
         assert_eq!(row(&evaluate(&spec)).1, reason::LIMIT_NOT_ACCEPTED, "{limit}");
         spec["riskAcceptance"] =

@@ -1,23 +1,44 @@
-//! The complete result of examining a boundary, as the operator receives it.
+//! The result of examining a boundary.
 
-use fencedlock_core::api::{KeyFences, ObservedWriter, Problem, conditions::reason};
-use fencedlock_rules::SetupFault;
+use fencedlock_core::api::{KeyFences, ObservedWriter};
+use fencedlock_rules::finding::{Finding, Findings, Obstacle, Reason};
 use k8s_openapi::jiff::Timestamp;
 use thiserror::Error;
 
 use super::{
     error::StoreError,
+    fence::Fence,
     logins::RefusedLogins,
-    proof::{Examination, Outcome, Probe},
+    proof::{
+        answers::ProbeResults,
+        probe::{Outcome, Probe, Profile},
+    },
     side_effect::SideEffect,
 };
 
-/// An examination, together with findings that no probe depends on.
+/// What an examination found, and what it read in the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Report {
-    /// The state of the guard, the probe results and the bypasses.
-    pub examination: Examination,
+pub struct Examination {
+    /// Everything that is wrong or worth saying, except the results of the probes.
+    pub findings: Findings,
+    /// The guard's properties, which determine the required probe outcomes.
+    pub profile: Profile,
+    /// The identity of the server: when it changes, a proof is void.
+    pub server: String,
+    /// The hash of the guard: when it changes, a proof is void.
+    pub guard: String,
+    /// The probe results. `None` if no probes ran, as in mode Observe.
+    pub answers: Option<ProbeResults>,
+    pub fence: Option<Fence>,
+    /// Writes that were refused, or in mode Observe would have been, since the guard was installed; probes do
+    /// not count.
+    pub refused: Option<u64>,
+    /// A description of the last write counted in `refused`.
+    pub last_refused: Option<String>,
+    /// The number of refused attempts by owners to take the fence since the last successful one.
+    pub refused_takes: u64,
+    /// The guards of other boundaries in the same store.
+    pub others: Vec<OtherGuard>,
     /// In mode Observe, the writes that mode Enforce would refuse, by role and target. The operator sorts and
     /// truncates the list.
     pub observed_writers: Vec<ObservedWriter>,
@@ -30,8 +51,6 @@ pub struct Report {
     /// Whether the examination is incomplete for a reason that voids the last proof, such as a missing
     /// permission.
     pub voids_proof: bool,
-    /// The reason to report for an unfinished examination, instead of `Inconclusive`.
-    pub unproven_reason: Option<&'static str>,
     /// The container images of the fenced ServiceAccount's pods.
     pub images: Vec<String>,
     /// The fences per key, if the database issues the lock's epochs.
@@ -39,36 +58,17 @@ pub struct Report {
     /// When the guard last admitted a write with a valid claim, by the operator's clock. It may be up to a
     /// minute too early. `None` if the guard has recorded no such write, or does not record them.
     pub last_claim_at: Option<Timestamp>,
-    /// Why the operator cannot terminate an owner that stalls in a transaction, and the remedy. Such an owner
-    /// delays its successor, but no stale write lands.
-    pub cannot_terminate: Option<String>,
     /// The logins that are exempt as members of a role. `None` if they were not read.
     pub exempt_logins: Option<Vec<String>>,
-    /// Findings with their fixes, for `status.problems`. They do not affect the verdict. A bypass that is not
-    /// repeated here is listed without a fix.
-    pub problems: Vec<Problem>,
-    /// The mistake in the set-up that ended the examination early.
-    fault: Option<SetupFault>,
 }
 
-impl From<Examination> for Report {
-    fn from(examination: Examination) -> Self {
-        Self {
-            examination,
-            observed_writers: Vec::new(),
-            refused_logins: None,
-            warns: false,
-            voids_proof: false,
-            unproven_reason: None,
-            images: Vec::new(),
-            keys: None,
-            last_claim_at: None,
-            cannot_terminate: None,
-            exempt_logins: None,
-            problems: Vec::new(),
-            fault: None,
-        }
-    }
+/// The guard of another boundary.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct OtherGuard {
+    /// `namespace/name` of the boundary that it was installed for.
+    pub boundary: String,
+    /// The tables on which the guard is installed.
+    pub tables: Vec<String>,
 }
 
 /// A failed examination, classified by its effect on the last proof.
@@ -123,73 +123,86 @@ pub enum KeepPartial {
     OnlyFindings { has_guard: bool },
 }
 
-/// Methods of [`Report`] that are not part of its released API.
-pub trait ReportExt: Sized {
-    /// The mistake in the set-up that ended the examination early, if there is one.
-    fn fault(&self) -> Option<SetupFault>;
-
-    /// Ends an examination that did not install the declared guard, because of a side effect. Bypasses are
-    /// findings only if a guard is installed.
-    fn withhold(&mut self, effect: &SideEffect, has_guard: bool);
-
-    /// Ends an examination in which a check failed to run. Findings always count: an altered guard, a shared
-    /// target, a bypass or a failed probe. The result never renews a proof.
-    fn interrupted(self, error: ExamineError, keep: KeepPartial) -> Result<Self, ExamineError>;
-}
-
-impl ReportExt for Report {
-    fn fault(&self) -> Option<SetupFault> {
-        self.fault
-    }
-
-    fn withhold(&mut self, effect: &SideEffect, has_guard: bool) {
-        self.examination.unfinished = Some(effect.refusal());
-        self.problems.push(effect.problem());
-        self.unproven_reason = Some(reason::SIDE_EFFECT_NOT_ACCEPTED);
-        self.voids_proof = true;
-        if !has_guard {
-            self.examination.bypasses.clear();
+impl Examination {
+    /// Creates an examination with no findings.
+    pub fn begun(profile: Profile, server: String, guard: String) -> Self {
+        Self {
+            findings: Findings::default(),
+            profile,
+            server,
+            guard,
+            answers: None,
+            fence: None,
+            refused: None,
+            last_refused: None,
+            refused_takes: 0,
+            others: Vec::new(),
+            observed_writers: Vec::new(),
+            refused_logins: None,
+            warns: false,
+            voids_proof: false,
+            images: Vec::new(),
+            keys: None,
+            last_claim_at: None,
+            exempt_logins: None,
         }
     }
 
-    fn interrupted(mut self, error: ExamineError, keep: KeepPartial) -> Result<Self, ExamineError> {
+    /// Whether the guard is unaltered, and no other lock guards its targets.
+    pub fn is_sound(&self) -> bool {
+        !self.findings.has(&Reason::GuardAltered) && !self.findings.has(&Reason::TargetShared)
+    }
+
+    /// Ends an examination that did not install the declared guard, because of a side effect. Bypasses affect the
+    /// verdict only if a guard is installed.
+    pub fn withhold(&mut self, effect: &SideEffect, has_guard: bool) {
+        if !has_guard {
+            let findings = self.findings.iter().cloned();
+            self.findings = findings
+                .filter_map(
+                    |finding| if finding.is_bypass() { finding.into_advisory() } else { Some(finding) },
+                )
+                .collect();
+        }
+        self.findings.push(effect.finding());
+        self.voids_proof = true;
+    }
+
+    /// Ends an examination in which a check failed to run. An altered guard, a shared target, a bypass or a failed
+    /// probe always counts. The result never renews a proof.
+    pub fn interrupted(mut self, error: ExamineError, keep: KeepPartial) -> Result<Self, ExamineError> {
         self.voids_proof |= matches!(error, ExamineError::VoidsProof(_));
-        let examination = &mut self.examination;
-        let is_not_durable = examination.not_durable.is_some();
+        let is_not_durable = self.findings.has(&Reason::NotDurable);
         let is_kept = match keep {
             KeepPartial::Always => true,
-            KeepPartial::UnlessVoided => {
-                has_findings(examination, true) || is_not_durable || !self.voids_proof
-            }
-            KeepPartial::IfNotDurable => has_findings(examination, true) || is_not_durable,
-            KeepPartial::OnlyFindings { has_guard } => has_findings(examination, has_guard),
+            KeepPartial::UnlessVoided => self.has_defect(true) || is_not_durable || !self.voids_proof,
+            KeepPartial::IfNotDurable => self.has_defect(true) || is_not_durable,
+            KeepPartial::OnlyFindings { has_guard } => self.has_defect(has_guard),
         };
         if is_kept {
-            if examination.unfinished.is_none() {
-                examination.unfinished = Some(error.to_string());
-                self.fault = error.inner().fault();
+            if self.findings.unfinished().is_none() {
+                self.findings.end_early(Obstacle::failure(error.inner().fault()), error.to_string());
             }
             return Ok(self);
         }
-        let drops_limit = matches!(keep, KeepPartial::OnlyFindings { .. }) && !examination.limits.is_empty();
+        let drops_limit =
+            matches!(keep, KeepPartial::OnlyFindings { .. }) && self.findings.limits().next().is_some();
         if self.voids_proof || is_not_durable || drops_limit {
             return Err(ExamineError::VoidsProof(error.into_inner()));
         }
         Err(error)
     }
-}
 
-fn has_findings(examination: &Examination, has_guard: bool) -> bool {
-    let has_failed = |probe| {
-        examination
-            .answers
-            .as_ref()
-            .is_some_and(|results| matches!(results.of(probe), Some(Outcome::Failed(..))))
-    };
-    examination.guard_altered.is_some()
-        || examination.shared.is_some()
-        || (has_guard && !examination.bypasses.is_empty())
-        || Probe::ALL.into_iter().any(has_failed)
+    fn has_defect(&self, has_guard: bool) -> bool {
+        let has_failed = |probe| {
+            self.answers
+                .as_ref()
+                .is_some_and(|results| matches!(results.of(probe), Some(Outcome::Failed(..))))
+        };
+        !self.is_sound()
+            || (has_guard && self.findings.iter().any(Finding::is_bypass))
+            || Probe::ALL.into_iter().any(has_failed)
+    }
 }
 
 #[cfg(test)]
@@ -197,10 +210,7 @@ mod tests {
     use fencedlock_core::api::LimitName;
 
     use super::*;
-    use crate::{
-        proof::{Bypass, NamedLimit, ProbeFailure, ProbeResults},
-        sql_rules::PROFILE,
-    };
+    use crate::{proof::ProbeFailure, sql_rules::PROFILE};
 
     /// The result under each policy: `kept`, or an error after which the last proof is `valid` or `void`.
     fn results(examination: &Examination, error: &ExamineError) -> String {
@@ -211,9 +221,9 @@ mod tests {
             KeepPartial::OnlyFindings { has_guard: true },
             KeepPartial::OnlyFindings { has_guard: false },
         ];
-        let result = |keep| match Report::from(examination.clone()).interrupted(error.clone(), keep) {
+        let result = |keep| match examination.clone().interrupted(error.clone(), keep) {
             Ok(report) => {
-                assert_eq!(report.examination.unfinished, Some(error.to_string()));
+                assert_eq!(report.findings.unfinished().unwrap().message, error.to_string());
                 assert_eq!(report.voids_proof, matches!(error, ExamineError::VoidsProof(_)));
                 "kept"
             }
@@ -230,17 +240,19 @@ mod tests {
         let clean = || Examination::begun(PROFILE, String::new(), String::new());
         let mut failed = ProbeResults::default();
         failed.add(Probe::StaleRefused, Outcome::Failed(ProbeFailure::Accepted, String::new()));
-        let bypasses = vec![Bypass { by_writer: true, text: String::new() }];
-        let limits = vec![NamedLimit { name: LimitName::FailoverMayForget, detail: String::new() }];
-        let finding = || Some(String::new());
+        let with =
+            |reason| Examination { findings: Findings::from_iter([Finding::new(reason, "")]), ..clean() };
         let always = ["kept kept kept kept kept"; 2];
         for (examination, expected) in [
             (clean(), ["kept kept valid valid valid", "kept void void void void"]),
-            (Examination { limits, ..clean() }, ["kept kept valid void void", "kept void void void void"]),
-            (Examination { not_durable: finding(), ..clean() }, ["kept kept kept void void"; 2]),
-            (Examination { bypasses, ..clean() }, ["kept kept kept kept valid", "kept kept kept kept void"]),
-            (Examination { guard_altered: finding(), ..clean() }, always),
-            (Examination { shared: finding(), ..clean() }, always),
+            (
+                with(Reason::Limit(LimitName::FailoverMayForget)),
+                ["kept kept valid void void", "kept void void void void"],
+            ),
+            (with(Reason::NotDurable), ["kept kept kept void void"; 2]),
+            (with(Reason::WriterBypass), ["kept kept kept kept valid", "kept kept kept kept void"]),
+            (with(Reason::GuardAltered), always),
+            (with(Reason::TargetShared), always),
             (Examination { answers: Some(failed), ..clean() }, always),
         ] {
             let actual = [&outage, &refusal].map(|error| results(&examination, error));

@@ -1,0 +1,62 @@
+//! Decides a boundary's `status.problems`. Pure.
+
+use fencedlock_core::{
+    api::{BoundaryStatusAdditions, Problem, WriteBoundaryStatus, kinds::FencedLockSpecExt},
+    util::text::truncate_to_seconds,
+};
+use fencedlock_rules::{
+    coverage::Gaps,
+    problems,
+    problems::{BOUNDARY_BOUNDS, Checks},
+    recorded_findings,
+};
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
+
+use super::boundary::BoundarySnapshot;
+
+/// What the problems depend on, besides the boundary's snapshot.
+pub(crate) struct ProblemFacts {
+    /// Whether this process has ended an examination.
+    pub(crate) has_result: bool,
+    pub(crate) gaps: Option<Gaps>,
+    /// The operator's user name, if a fix needs it.
+    pub(crate) operator: Option<String>,
+}
+
+/// The problems that go with a boundary's next `status`. `next` has the recorded ones, and the time of the check.
+pub(crate) fn of_boundary(
+    observed: &BoundarySnapshot<'_>,
+    facts: &ProblemFacts,
+    status: &WriteBoundaryStatus,
+    next: &BoundaryStatusAdditions,
+) -> Vec<Problem> {
+    let boundary = observed.boundary;
+    let lacks_results = !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
+    if lacks_results && !next.problems.is_empty() && boundary.status.as_ref() == Some(status) {
+        // The process that recorded them knew more.
+        return next.problems.clone();
+    }
+    let seen = observed.evidence.seen();
+    let checks = Checks {
+        field_errors: &observed.field_errors,
+        is_examined: seen.is_some_and(|seen| seen.examined),
+        gaps: facts.gaps.as_ref(),
+        is_keyed: observed.lock.is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec)),
+        operator: facts.operator.as_deref(),
+    };
+    let problems = match seen {
+        Some(seen) => problems::of_boundary(boundary, status, &seen.findings, &checks),
+        None => problems::of_boundary(boundary, status, &recorded_findings::limits(status), &checks),
+    };
+    dated(
+        problems::bounded(problems, BOUNDARY_BOUNDS),
+        next.checked_at.as_ref().map_or(observed.now, |time| time.0),
+    )
+}
+
+pub(crate) fn dated(mut problems: Vec<Problem>, time: Timestamp) -> Vec<Problem> {
+    for problem in &mut problems {
+        problem.checked_at.get_or_insert_with(|| Time(truncate_to_seconds(time)));
+    }
+    problems
+}

@@ -1,0 +1,174 @@
+//! A boundary's background jobs: its polls, examinations, and reads of permissions and of a ledger. A reconcile collects
+//! their results first, and starts those that are due last.
+
+use std::{sync::Arc, time::Duration};
+
+use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, kinds::FencedLockSpecExt};
+use fencedlock_store::{Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner};
+use k8s_openapi::jiff::Timestamp;
+
+use crate::{
+    decide, facts,
+    facts::boundary::is_activated,
+    objects::key::{Key, key_of, spec_version},
+    shard::Shard,
+    state::{
+        coverage::NextRead,
+        proofs::{ExaminationJob, PlannedExamination},
+    },
+};
+
+/// Added to a requeue delay, so that the due time has passed at the next reconcile.
+const MARGIN: Duration = Duration::from_millis(10);
+
+/// The jobs that a reconcile may start at its end.
+#[derive(Default)]
+pub(super) struct PlannedJobs {
+    examination: Option<(Arc<dyn Backend>, PlannedExamination)>,
+    permissions: Option<NextRead>,
+    /// The time until the ledger's next read, if the boundary has a ledger.
+    pub(super) ledger_due_in: Option<Duration>,
+}
+
+impl PlannedJobs {
+    /// Collects a finished examination and a finished read of permissions.
+    pub(super) fn collect(
+        shard: &Arc<Shard>,
+        key: &Key,
+        extended: &Extended<WriteBoundary>,
+        lock: Option<&FencedLock>,
+    ) -> Self {
+        let boundary = &extended.object;
+        let Some(backend) = shard.backends.backend(boundary, &extended.additions.spec, lock) else {
+            return Self::default();
+        };
+        let job = examination_job(shard, key, extended, lock, Arc::clone(&backend));
+        let (probes, planned) = shard.jobs.proofs.collect(boundary, job, Timestamp::now());
+        if let Some(probes) = probes {
+            shard.metrics.examined(boundary.spec.type_, &probes);
+            shard.jobs.coverage.invalidate(key);
+        }
+        let reader = shard.backends.permission_reader(boundary, lock);
+        let permissions =
+            reader.map(|reader| shard.jobs.coverage.collect(boundary, reader, &shard.boundary_queue));
+        Self { examination: Some((backend, planned)), permissions, ledger_due_in: None }
+    }
+
+    /// Whether a read of permissions is about to start.
+    pub(super) const fn reads_permissions(&self) -> bool {
+        matches!(self.permissions, Some(NextRead::Now(_)))
+    }
+
+    /// Starts the jobs that are due. Returns the requeue delay.
+    pub(super) fn start(self, shard: &Arc<Shard>, key: &Key, boundary: &WriteBoundary) -> Option<Duration> {
+        // Either may have changed during the write, and has then dropped the jobs' state.
+        if !shard.is_leading() || !shard.caches.boundaries.contains(key) {
+            return None;
+        }
+        let (queue, timeout) = (&shard.boundary_queue, shard.settings.proof_timeout);
+        let requeue = || {
+            let (queue, key) = (queue.clone(), key.clone());
+            move || queue.push(&key)
+        };
+        let examination = self.examination.and_then(|(backend, planned)| {
+            let callbacks = || (change_callback(shard, key), requeue());
+            shard.jobs.boundary_watches.follow(key, spec_version(boundary), &*backend, callbacks);
+            shard.jobs.proofs.start_due(boundary, planned, Timestamp::now(), requeue())
+        });
+        let permissions =
+            self.permissions.and_then(|next| shard.jobs.coverage.start_due(boundary, next, timeout, queue));
+        let mut ledger = self.ledger_due_in;
+        if ledger == Some(Duration::ZERO) {
+            shard.jobs.ledgers.start(boundary, shard.backends.count_ledger(boundary), timeout, requeue());
+            ledger = Some(timeout);
+        }
+        [examination, permissions, ledger].into_iter().flatten().min().map(|wait| wait.saturating_add(MARGIN))
+    }
+}
+
+fn examination_job(
+    shard: &Arc<Shard>,
+    key: &Key,
+    Extended { object: boundary, additions, .. }: &Extended<WriteBoundary>,
+    lock: Option<&FencedLock>,
+    backend: Arc<dyn Backend>,
+) -> ExaminationJob {
+    let lease = lock.and_then(|lock| lock.spec.coordinator.lease.as_ref());
+    let status = lock.and_then(|lock| lock.status.as_ref());
+    let is_keyed = lock.map(|lock| lock.spec.is_keyed_at(&boundary.spec));
+    let request = ExamineRequest {
+        owner: decide::boundary::owner(lock, |owner| is_activated(shard, key, boundary, owner)),
+        revoked: status.and_then(|status| status.revoked.as_ref()).map(|revoked| Owner {
+            epoch: revoked.epoch,
+            holder: Some(revoked.holder.clone()),
+            pod_uid: revoked.term.pod_uid.clone(),
+        }),
+        pods_in: lease.and_then(|lease| lease.pod_namespace.clone()),
+        moved_by: match lock {
+            None => MovedBy::Unknown,
+            Some(lock) if lock.spec.is_taken_at(&boundary.spec) => MovedBy::Owners {
+                floor: lock.spec.epoch_floor,
+                // Databases that issue epochs count independently.
+                newest: status.and_then(|status| status.epoch).filter(|_| is_keyed != Some(true)),
+            },
+            Some(_) => MovedBy::Operator,
+        },
+        ..ExamineRequest::default()
+    };
+    ExaminationJob {
+        backend,
+        request,
+        is_keyed,
+        expect_claims_every: additions.spec.expect_claims_every,
+        timeout: shard.settings.proof_timeout,
+        gate: shard.jobs.cleanups.gate(key),
+        is_current: specs_are_unchanged(shard, key, boundary, lock),
+    }
+}
+
+/// Builds the check that this replica still leads, and that the boundary and its lock still have these specs.
+fn specs_are_unchanged(
+    shard: &Arc<Shard>,
+    key: &Key,
+    boundary: &WriteBoundary,
+    lock: Option<&FencedLock>,
+) -> Box<dyn FnOnce() -> bool + Send> {
+    let key = key.clone();
+    let lock_key = key.sibling(&boundary.spec.lock_ref.name);
+    let lock_version = move |shard: &Shard, lock: &FencedLock| {
+        (
+            lock.metadata.uid.clone(),
+            lock.metadata.generation,
+            facts::lock::older_lock(shard, &key_of(lock), lock),
+        )
+    };
+    let versions = (Some(spec_version(boundary)), lock.map(|lock| lock_version(shard, lock)));
+    let shard = Arc::downgrade(shard);
+    Box::new(move || {
+        shard.upgrade().is_some_and(|shard| {
+            let boundary = shard.caches.boundaries.get(&key).and_then(|cached| cached.object.ok());
+            let lock = shard.caches.locks.get(&lock_key).and_then(|cached| cached.object.ok());
+            let now = (boundary.as_ref().map(spec_version), lock.map(|lock| lock_version(&shard, &lock)));
+            shard.is_leading() && now == versions
+        })
+    })
+}
+
+/// Builds the callback for changes that a backend detects.
+fn change_callback(shard: &Arc<Shard>, key: &Key) -> ChangeCallback {
+    let shard = Arc::downgrade(shard);
+    let key = key.clone();
+    Arc::new(move |change| {
+        let Some(shard) = shard.upgrade() else { return };
+        match change {
+            Change::Guard => shard.jobs.proofs.examine_now(&key),
+            Change::Unfenced => {
+                // A target has no fence. The boundary's status reports that, and the lock's next reconcile
+                // repeats the activation.
+                shard.jobs.activations.forget(&key);
+                shard.jobs.proofs.fence_moved(&key, None);
+            }
+        }
+        shard.boundary_queue.push(&key);
+    })
+}

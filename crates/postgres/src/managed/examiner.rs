@@ -1,0 +1,256 @@
+//! The phases of a managed guard's examination, in the order in which [`Examiner::run`] calls them.
+
+use std::borrow::Cow;
+
+use fencedlock_core::{
+    api::{GuardMode, conditions::reason},
+    epoch::EpochFloor,
+};
+use fencedlock_rules::finding::{Obstacle, Reason};
+use fencedlock_store::{Examination, ExamineError, StoreError, side_effect::SideEffect, sql_rules};
+use tokio::time::Instant;
+
+use super::{audit::Audit, backend::Postgres};
+use crate::{
+    Session,
+    audit::{
+        bypass, bypass::DatabaseFacts, event_triggers, hypertables, logins, publications::Publication,
+        server, sharing,
+    },
+    connection::settings::ConnectionConfig,
+    guard,
+    guard::{
+        Epochs, GuardTemplate, Version, activate, install, keys, observed, opening, roles_in_use, termination,
+    },
+    monitor::snapshot::{Digests, digest},
+    proof::takes,
+};
+
+/// One examination. On failure, `examination` keeps the findings so far.
+pub(super) struct Examiner<'a> {
+    pub(super) backend: &'a Postgres,
+    pub(super) session: &'a mut Session,
+    pub(super) target: &'a ConnectionConfig,
+    /// The reads of other examinations that began at or after this time may be used.
+    pub(super) since: Instant,
+    /// The declared guard, or that of an earlier version if it cannot be upgraded.
+    pub(super) template: Cow<'a, GuardTemplate>,
+    pub(super) installed: guard::InstalledGuard,
+    pub(super) examination: &'a mut Examination,
+}
+
+impl Examiner<'_> {
+    pub(super) async fn run(mut self, floor: Option<EpochFloor>) -> Result<(), ExamineError> {
+        let backend = self.backend;
+        // Before any step that may keep failing while activations enforce the guard.
+        if let Some(record) = &self.installed.record {
+            opening::record_home(self.session, &backend.names, record).await.map_err(bypass::audit_failed)?;
+        }
+        // Audit first, because the installation would hide that a new partition was unguarded until now.
+        let facts = backend.database.facts(self.session, self.since).await.map_err(bypass::audit_failed)?;
+        let mut audit = self.audit(&facts).await?;
+        // An opened or removed guard promised nothing, and the installation revokes what `open-copy` granted.
+        let was_lifted = backend.mode == GuardMode::Enforce
+            && self.installed.record.as_ref().is_some_and(|record| !record.is_closed());
+        if !was_lifted {
+            self.examination.findings.extend(audit.results(&backend.spec));
+        }
+        self.examination.exempt_logins = Some(audit.exemptions.logins());
+        self.examination.refused_logins.clone_from(&audit.logins);
+        self.find_other_guards().await?;
+        let is_sound = self.examination.is_sound();
+
+        self.install(is_sound).await?;
+        if self.examination.findings.unfinished().is_some() {
+            return Ok(());
+        }
+        self.examination.findings.add_notes(audit.exemptions.notes());
+        if is_sound && backend.adopt(self.session, self.installed.record.as_ref()).await? {
+            self.reread().await?;
+        }
+        if was_lifted && is_sound {
+            audit = self.audit(&facts).await?;
+            self.examination.findings.extend(audit.results(&backend.spec));
+        }
+        self.apply_floor(floor).await?;
+
+        self.installed.require_tables()?;
+        keys::require_key_columns(&self.template, &self.installed).map_err(ExamineError::VoidsProof)?;
+        self.inspect_server(&audit).await.map_err(bypass::audit_failed)?;
+        self.examination.findings.extend(audit.sharing.limit(&backend.spec));
+        if is_sound {
+            takes::check_execute_privilege(self.session, &self.template).await?;
+        }
+        self.read_guard_state().await?;
+        self.maintain_keys(is_sound).await?;
+
+        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        if backend.mode == GuardMode::Observe {
+            self.examination.observed_writers =
+                observed::writers(session, template, &installed.tables).await?;
+        } else if is_sound {
+            activate::ensure_replicated(self.session).await?;
+            let target = (self.target, self.since);
+            backend
+                .probe(target, self.session, template, installed, &audit.sharing, self.examination)
+                .await?;
+        }
+        self.examination.findings.extend(template.has_keys().then(sql_rules::ticket_order_not_checked));
+        Ok(())
+    }
+
+    async fn reread(&mut self) -> Result<(), StoreError> {
+        self.installed = guard::read(self.session.reader(), &self.template).await?;
+        Ok(())
+    }
+
+    async fn audit(&self, facts: &DatabaseFacts) -> Result<Audit, ExamineError> {
+        let declared = (&self.backend.spec, self.backend.additions.postgres.exempt_members_of.as_slice());
+        let audit = Audit::read(self.session, facts, &self.template, declared, &self.installed).await;
+        audit.map_err(bypass::audit_failed)
+    }
+
+    async fn find_other_guards(&mut self) -> Result<(), StoreError> {
+        let Postgres { database, names, .. } = self.backend;
+        let shared =
+            install::conflicting_guard(&self.session.client, &self.template, &self.installed.tables).await?;
+        self.examination.findings.add(&Reason::TargetShared, shared);
+        self.examination.others = database.other_guards(self.session, self.since, &names.boundary).await?;
+        Ok(())
+    }
+
+    /// Installs what a sound guard lacks. Ends the examination early if the guard cannot be installed there.
+    async fn install(&mut self, is_sound: bool) -> Result<(), ExamineError> {
+        let backend = self.backend;
+        let publication = Publication::find(self.session, &self.template, &backend.additions).await?;
+        if is_sound && self.installed.differences(&self.template, &backend.declaration).is_incomplete {
+            let withheld = publication.as_ref().and_then(Publication::obstacle);
+            let refusal = withheld.map(SideEffect::refusal);
+            match (
+                backend.install_or_keep(self.session, &self.template, &self.installed, refusal).await,
+                withheld,
+            ) {
+                (Err(_), Some(effect)) => {
+                    self.examination.withhold(effect, self.installed.has_guard());
+                    return Ok(());
+                }
+                (Err(error), None) => return self.explain_failed_installation(error).await,
+                (Ok(None), _) => {}
+                (Ok(Some(kept)), _) => {
+                    self.examination.findings.add_notes([earlier_version_note(&kept)]);
+                    self.template = Cow::Owned(kept);
+                }
+            }
+            self.reread().await?;
+        }
+        self.examination.findings.add_notes(publication.map(|publication| publication.effect.note()));
+        Ok(())
+    }
+
+    /// Names an extension or event trigger that may be the cause.
+    async fn explain_failed_installation(&mut self, error: ExamineError) -> Result<(), ExamineError> {
+        if let Some(cause) = hypertables::obstacle(&self.template, &self.installed.tables) {
+            self.examination.findings.end_early(Obstacle::named(reason::NOT_SUPPORTED), cause);
+            self.examination.voids_proof = true;
+            return Ok(());
+        }
+        match error {
+            ExamineError::Inconclusive(error @ StoreError::Refused(_))
+                if install::privilege_problems(self.session, &self.installed)
+                    .await
+                    .is_ok_and(|missing| missing.is_empty()) =>
+            {
+                Err(event_triggers::explain(self.session, error).await.into())
+            }
+            error => Err(error),
+        }
+    }
+
+    async fn apply_floor(&mut self, floor: Option<EpochFloor>) -> Result<(), StoreError> {
+        if let Some(floor) = floor
+            && let Some(record) = &self.installed.record
+            && (record.takes.are_enabled || record.keys.is_some())
+            && self.backend.raise_floor(self.session, record, floor).await?
+        {
+            self.reread().await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the server's identity, durability and limits, and tells the poller what was examined.
+    async fn inspect_server(&mut self, audit: &Audit) -> Result<(), StoreError> {
+        let Postgres { database, names, spec, mode, .. } = self.backend;
+        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        let guard = self.backend.polled().snapshot(session, installed).await?.digests;
+        let server = server::inspect(session, installed, &database.poller.replication).await?;
+        let audit = Some(digest(&audit.findings(spec)));
+        let examined = Digests { audit, server: Some(digest(&server.risks)), ..guard };
+        database.poller.record_examined(&names.boundary, examined);
+        self.examination.server = server.identity;
+        let findings = &mut self.examination.findings;
+        findings.add(&Reason::NotDurable, server.not_durable);
+        findings.extend(server.limits);
+        findings.add_notes(server.notes.into_iter().chain(server.service_note));
+        if let Some(record) = &installed.record {
+            findings.extend(roles_in_use::check(session, template, spec, record).await?.limit);
+            findings.extend(sharing::no_claim_seen(template, record));
+        }
+        findings.add_notes(logins::note(session, *mode, spec, installed).await?);
+        Ok(())
+    }
+
+    /// Adds the guard's hash, fence and refusal counts, and whether a stalled owner can be terminated.
+    async fn read_guard_state(&mut self) -> Result<(), StoreError> {
+        let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
+        let (examination, record) = (&mut *self.examination, installed.record.as_ref());
+        examination.guard = installed.hash.clone().unwrap_or_default();
+        examination.fence = installed.fence(&template.names);
+        examination.refused_takes =
+            record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
+        examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
+        examination.last_refused =
+            observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
+        if let Some(record) = record {
+            let obstacle =
+                termination::obstacle(session, &self.backend.names, &self.backend.spec, record).await?;
+            examination.findings.add(&Reason::CannotTerminate, obstacle);
+        }
+        Ok(())
+    }
+
+    /// Deletes the expired fences of keys, and counts the others.
+    async fn maintain_keys(&mut self, is_sound: bool) -> Result<(), StoreError> {
+        let Some(record) = self.installed.record.as_ref().filter(|record| record.keys.is_some()) else {
+            return Ok(());
+        };
+        if is_sound {
+            let retention = sql_rules::key_retention(self.backend.spec.key_retention);
+            let failure = keys::sweep(self.session, &self.template, retention).await.err();
+            let note = failure.map(|error| format!("expired keys were not deleted: {error}"));
+            self.examination.findings.add_notes(note);
+        }
+        self.examination.keys = Some(keys::summary(self.session, &self.template, record).await?);
+        Ok(())
+    }
+}
+
+/// Says what an earlier version's guard lacks, and how to upgrade it.
+fn earlier_version_note(template: &GuardTemplate) -> String {
+    let defect = match (template.version, template.epochs) {
+        (Version::Of5c6c9cb, Epochs::Database) => "cannot be opened and records no time of the last claim",
+        (Version::Of5c6c9cb, _) => {
+            "cannot be opened, records no time of the last claim and does not count writes from a snapshot older \
+             than their epoch"
+        }
+        _ if template.mode == GuardMode::Observe => {
+            "changes lastval() in the sessions whose writes it counts"
+        }
+        (_, Epochs::Operator) => "makes a takeover wait for more readers of its sequences",
+        (_, Epochs::Tokens) => "may terminate a transaction that has only read its sequences",
+        (_, Epochs::Database) => "refuses a snapshot that is older than its take with FL002 instead of 40001",
+    };
+    format!(
+        "the guard is from an earlier version, which {defect}: apply the output of `fencedlock guard print{}` again",
+        template.epochs.print_flag()
+    )
+}

@@ -1,0 +1,42 @@
+//! The limits of a proof.
+
+use fencedlock_core::api::LimitName;
+use fencedlock_rules::finding::Finding;
+
+/// The default explanation of a limit.
+pub const fn limit_detail(limit: LimitName) -> &'static str {
+    match limit {
+        LimitName::CannotEnforce => "the receiver cannot compare epochs",
+        LimitName::FailoverMayForget => "a failover may roll back the fence",
+        LimitName::EpochNotBounded => "a writer may choose a huge epoch, which locks the owner out",
+        LimitName::EpochNotBoundToHolder => "the guard compares the epoch but not the holder",
+        LimitName::NobodyNotRefused => "the last owner is admitted while the lock has no owner",
+        LimitName::CreateNotFenced => "creating the object is not fenced",
+        LimitName::ScaleNotFenced => "/scale is not fenced",
+        LimitName::WholeObjectWritersRefused => "an owner that writes objects built from scratch is refused",
+        LimitName::WritesNotCovered => "the worker may write something that no boundary guards",
+        LimitName::WriterNotSeen => "no writer role has been seen, and an exempt role is connected",
+        LimitName::InFlightNotFenced => {
+            "with inFlight: Ignore, a former owner's write may be stored up to 34 s after a takeover"
+        }
+        LimitName::FailsOpen => {
+            "with refuse: FormerOwners, a takeover that the operator misses is not fenced"
+        }
+        LimitName::OtherIdentitiesNotFenced => {
+            "the ServiceAccount may act as other users, which are not fenced"
+        }
+        LimitName::ExternalEffectsNotFenced => "the controller also acts outside the API server",
+        LimitName::UnclaimedWritesPass => "a writer role can write without a claim",
+        LimitName::NoClaimSeen => "no writer role has written with a valid claim yet",
+        LimitName::TicketOrderNotChecked => {
+            "only the last worker to take the fence can write. If a worker reads its ticket too late, it \
+             can displace the lock's owner"
+        }
+        LimitName::DefaultUserExempt => "a worker that logs in as the default user is not fenced",
+    }
+}
+
+/// A limit with its default explanation.
+pub fn default_limit(name: LimitName) -> Finding {
+    Finding::limit(name, limit_detail(name))
+}

@@ -1,0 +1,82 @@
+//! Selects the findings of one kind, for assertions.
+
+use fencedlock_core::api::conditions::reason;
+use fencedlock_rules::{
+    evidence::BoundaryEvidence,
+    finding::{Finding, Findings, Reason},
+};
+use fencedlock_store::Examination;
+
+/// Short forms for reading the findings of an examination, or of the evidence that follows from it.
+pub trait FindingsExt {
+    fn findings(&self) -> &Findings;
+
+    fn stale_accepted(&self) -> Option<String> {
+        self.findings().summary(&Reason::StaleWriteAccepted)
+    }
+
+    fn guard_altered(&self) -> Option<String> {
+        self.findings().summary(&Reason::GuardAltered)
+    }
+
+    fn writer_bypass(&self) -> Option<String> {
+        self.findings().summary(&Reason::WriterBypass)
+    }
+
+    fn owner_refused(&self) -> Option<String> {
+        self.findings().summary(&Reason::OwnerRefused)
+    }
+
+    fn not_durable(&self) -> Option<String> {
+        self.findings().summary(&Reason::NotDurable)
+    }
+
+    fn bypass(&self) -> Option<String> {
+        self.findings().summary(&Reason::Bypass)
+    }
+
+    fn shared(&self) -> Option<String> {
+        self.findings().summary(&Reason::TargetShared)
+    }
+
+    fn cannot_terminate(&self) -> Option<String> {
+        self.findings().summary(&Reason::CannotTerminate)
+    }
+
+    fn unfinished(&self) -> Option<String> {
+        Some(self.findings().unfinished()?.message.clone())
+    }
+
+    fn inconclusive(&self) -> Option<String> {
+        Some(self.findings().unproven_cause()?.1.to_owned())
+    }
+
+    /// The reason of an unfinished examination, unless it is `Inconclusive`.
+    fn unproven_reason(&self) -> Option<&'static str> {
+        Some(self.findings().unproven_cause()?.0).filter(|cause| *cause != reason::INCONCLUSIVE)
+    }
+
+    fn bypasses(&self) -> Vec<Finding> {
+        self.findings().iter().filter(|finding| finding.is_bypass()).cloned().collect()
+    }
+
+    fn limits(&self) -> Vec<Finding> {
+        self.findings().limits().map(|(_, limit)| limit.clone()).collect()
+    }
+
+    fn notes(&self) -> Vec<String> {
+        self.findings().all(&Reason::Note).map(|note| note.message.clone()).collect()
+    }
+}
+
+impl FindingsExt for Examination {
+    fn findings(&self) -> &Findings {
+        &self.findings
+    }
+}
+
+impl FindingsExt for BoundaryEvidence {
+    fn findings(&self) -> &Findings {
+        &self.findings
+    }
+}
