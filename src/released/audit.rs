@@ -93,7 +93,7 @@ pub mod object {
 }
 
 pub mod rules {
-    pub use fencedlock_catalog::findings::{Finding, Rule, Severity};
+    pub use fencedlock_catalog::findings::{AuditFinding as Finding, Rule, Severity};
 
     pub mod boundary {
         pub use fencedlock_audit::rules::boundary::{

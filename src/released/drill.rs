@@ -38,7 +38,7 @@ pub fn report(
     workers: Option<Workers>,
     at: Time,
 ) -> Report {
-    let internal::Report { version, at, lock, passed, boundaries, workers, untested, .. } =
+    let internal::DrillReport { version, at, lock, passed, boundaries, workers, untested, .. } =
         internal::report(lock, examined, workers, at);
     Report { version, at, lock, passed, boundaries, workers, untested }
 }
@@ -49,6 +49,6 @@ pub fn write_drill(out: &mut impl io::Write, report: &Report) -> io::Result<()> 
     let last_claims = BTreeMap::new();
     page::drill::write(
         out,
-        &internal::Report { version, at, lock, passed, boundaries, workers, untested, last_claims },
+        &internal::DrillReport { version, at, lock, passed, boundaries, workers, untested, last_claims },
     )
 }

@@ -18,7 +18,7 @@ use fencedlock_core::{
 };
 use fencedlock_registry::environment::WorkerEnvironment;
 use fencedlock_rules::drill::{
-    Conduct, ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers,
+    Conduct, DrillReport, ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers,
 };
 use fencedlock_store::worker_command::{ClaimDelivery, WorkerCommand};
 use rustix::process::Signal;
@@ -75,7 +75,11 @@ impl RealDrill<'_> {
     }
 
     /// Runs the takeover after the canary test. If it completes, `examined` becomes the final examination.
-    pub async fn run(&self, examined: &mut Vec<ExaminedBoundary>, canary: &Report) -> io::Result<Workers> {
+    pub async fn run(
+        &self,
+        examined: &mut Vec<ExaminedBoundary>,
+        canary: &DrillReport,
+    ) -> io::Result<Workers> {
         if let Some(reason) = reason_not_to_start(examined, canary) {
             let failure = Some(format!("the workers were not started, because {reason}"));
             return Ok(Workers { failure, ..Workers::default() });
@@ -263,7 +267,7 @@ impl WorkerProcess {
 }
 
 /// Returns the reason why running real workers would be unsafe or show nothing.
-fn reason_not_to_start(examined: &[ExaminedBoundary], canary: &Report) -> Option<String> {
+fn reason_not_to_start(examined: &[ExaminedBoundary], canary: &DrillReport) -> Option<String> {
     let identifies_pods = |examined: &&ExaminedBoundary| {
         examined.found.as_ref().is_some_and(|boundary| boundary.spec.pod_identity().is_some())
     };

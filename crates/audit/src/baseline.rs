@@ -10,7 +10,7 @@ use std::{
 };
 
 use fencedlock_catalog::findings::{
-    Finding, Severity, catalogue,
+    AuditFinding, Severity, catalogue,
     object::{FindingExemption, LocatedFinding, ObjectId},
     suppress::end_of_day,
 };
@@ -247,7 +247,7 @@ impl Baseline {
     }
 
     /// Reports an expired baseline, and obsolete entries that would hide a regression.
-    pub(super) fn outdated(&self, findings: &[LocatedFinding], now: Timestamp) -> Vec<Finding> {
+    pub(super) fn outdated(&self, findings: &[LocatedFinding], now: Timestamp) -> Vec<AuditFinding> {
         // A finding whose severity has risen is not fixed.
         let current: BTreeSet<_> =
             findings.iter().map(|found| BaselineEntry::from_finding(found).without_severity()).collect();

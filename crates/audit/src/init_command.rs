@@ -1,7 +1,7 @@
 //! Formats the `fencedlock init` command that fences a lock in source code.
 
 use fencedlock_catalog::{
-    findings::{Finding, object::ObjectId},
+    findings::{AuditFinding, object::ObjectId},
     systems::Risk,
 };
 use fencedlock_core::util::text::shell_quoted;
@@ -40,7 +40,7 @@ pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<Stri
 }
 
 /// The finding for an undeclared site, with the command at its end.
-pub(crate) fn finding_with_command(site: &LockSite, stores: Stores) -> Finding {
+pub(crate) fn finding_with_command(site: &LockSite, stores: Stores) -> AuditFinding {
     let mut finding = site.finding(stores);
     if let Some(command) = init_command(site, None) {
         finding.message = format!("{}. To generate the files that fence it, run: {command}", finding.message);

@@ -50,7 +50,8 @@ pub struct ExaminedBoundary {
 /// The output of `fencedlock drill --output json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Report {
+#[schemars(rename = "Report")]
+pub struct DrillReport {
     /// The format version: `fencedlock.dev/drill/v1`.
     pub version: &'static str,
     /// The time at which the drill was requested.
@@ -73,7 +74,7 @@ pub struct Report {
     pub last_claims: BTreeMap<String, Time>,
 }
 
-impl Report {
+impl DrillReport {
     /// Describes the last claim that a boundary's guard has recorded.
     pub fn last_claim(&self, boundary: &str) -> Option<String> {
         let at = self.last_claims.get(boundary)?.0;
@@ -241,7 +242,7 @@ pub fn report(
     examined: &[ExaminedBoundary],
     workers: Option<Workers>,
     at: Time,
-) -> Report {
+) -> DrillReport {
     let boundaries: Vec<_> = examined.iter().map(boundary_result).collect();
     let mut untested: Vec<_> = examined
         .iter()
@@ -265,7 +266,7 @@ pub fn report(
     let status = lock.status.as_ref();
     let open = status.and_then(lock_problem);
     let refused = boundaries.iter().any(|result| result.conduct == Conduct::Refused);
-    Report {
+    DrillReport {
         version: VERSION,
         at,
         lock: Lock {
@@ -505,7 +506,7 @@ mod tests {
         ExaminationResult::Made(serde_json::from_value(drill).unwrap())
     }
 
-    fn report_for(found: Option<WriteBoundary>, answer: ExaminationResult) -> Report {
+    fn report_for(found: Option<WriteBoundary>, answer: ExaminationResult) -> DrillReport {
         report(
             &lock(),
             &[ExaminedBoundary { name: "b".into(), found, answer }],

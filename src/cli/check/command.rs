@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use fencedlock_core::util::text::{plural, printable};
 
 use super::{
-    findings::{self, Finding, Outcome},
+    findings::{self, CheckResult, Outcome},
     gather,
 };
 use crate::cli::{
@@ -35,7 +35,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
     let (client, _) = cluster::connect(args.context.as_ref(), None).await?;
     let findings = findings::evaluate(&gather::gather(&client, args.namespace.as_ref()).await?);
     let mut out = io::stdout();
-    for Finding { outcome, subject, message, details } in &findings {
+    for CheckResult { outcome, subject, message, details } in &findings {
         writeln!(out, "{:<9}{subject:<13}{}", outcome.label(), printable(message))?;
         for detail in details {
             writeln!(out, "{:<22}- {}", "", printable(detail))?;

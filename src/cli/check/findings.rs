@@ -51,20 +51,20 @@ impl Outcome {
         }
     }
 
-    fn of(self, subject: &'static str, message: impl Into<String>) -> Finding {
-        Finding { outcome: self, subject, message: message.into(), details: Vec::new() }
+    fn of(self, subject: &'static str, message: impl Into<String>) -> CheckResult {
+        CheckResult { outcome: self, subject, message: message.into(), details: Vec::new() }
     }
 }
 
 #[derive(Debug)]
-pub(super) struct Finding {
+pub(super) struct CheckResult {
     pub(super) outcome: Outcome,
     pub(super) subject: &'static str,
     pub(super) message: String,
     pub(super) details: Vec<String>,
 }
 
-pub(super) fn evaluate(facts: &Facts) -> Vec<Finding> {
+pub(super) fn evaluate(facts: &Facts) -> Vec<CheckResult> {
     let mut findings: Vec<_> = facts.crds.iter().map(crd).collect();
     let releases = facts.releases.as_deref().unwrap_or_default();
     match &facts.heartbeats {
@@ -80,11 +80,11 @@ pub(super) fn evaluate(facts: &Facts) -> Vec<Finding> {
     findings
 }
 
-fn crd(Crd { name, lacks }: &Crd) -> Finding {
+fn crd(Crd { name, lacks }: &Crd) -> CheckResult {
     let fix = "install or upgrade the chart, or run: fencedlock crds | kubectl apply --server-side -f -";
     match lacks {
         Ok(Some(lacks)) if lacks.is_empty() => Outcome::Ok.of("CRD", format!("{name} is up to date")),
-        Ok(Some(lacks)) => Finding {
+        Ok(Some(lacks)) => CheckResult {
             details: lacks.iter().map(|path| format!("it lacks {path}")).collect(),
             ..Outcome::Fault.of("CRD", format!("{name} is older than this client: {fix}"))
         },
@@ -94,7 +94,7 @@ fn crd(Crd { name, lacks }: &Crd) -> Finding {
 }
 
 /// The findings if no Deployment was found, as with an operator that runs outside the cluster.
-fn without_release(heartbeats: &[Heartbeat], facts: &Facts) -> Vec<Finding> {
+fn without_release(heartbeats: &[Heartbeat], facts: &Facts) -> Vec<CheckResult> {
     let live = heartbeats.iter().filter(|heartbeat| heartbeat.expired_at.is_none());
     let mut findings: Vec<_> = live.flat_map(running).collect();
     if findings.is_empty() {
@@ -110,7 +110,7 @@ fn without_release(heartbeats: &[Heartbeat], facts: &Facts) -> Vec<Finding> {
     findings
 }
 
-fn operator(release: &Release, heartbeats: &[Heartbeat]) -> Vec<Finding> {
+fn operator(release: &Release, heartbeats: &[Heartbeat]) -> Vec<CheckResult> {
     let Release { name, home, .. } = release;
     if release.is_scaled_to_zero {
         let message = format!(
@@ -134,7 +134,7 @@ fn operator(release: &Release, heartbeats: &[Heartbeat]) -> Vec<Finding> {
     vec![outcome.of("Operator", message)]
 }
 
-fn running(heartbeat: &Heartbeat) -> [Finding; 2] {
+fn running(heartbeat: &Heartbeat) -> [CheckResult; 2] {
     let served = match heartbeat.namespaces.as_slice() {
         [] => "all namespaces".to_owned(),
         names => names.join(", "),
@@ -152,13 +152,13 @@ fn running(heartbeat: &Heartbeat) -> [Finding; 2] {
     ]
 }
 
-fn policies(release: &Release) -> Finding {
+fn policies(release: &Release) -> CheckResult {
     let passed = format!("all {} admission policies and bindings of the chart exist", release.policy_count);
     let failed = "the chart's admission policies are incomplete: run helm upgrade".to_owned();
     from_faults("Policies", release.policy_faults.as_ref(), passed, failed)
 }
 
-fn permissions(release: &Release) -> Finding {
+fn permissions(release: &Release) -> CheckResult {
     let account = format!("ServiceAccount {}/{}", release.home, release.account);
     let passed =
         format!("{account} has the required ones. Each boundary reports on its own Secrets and targets");
@@ -171,10 +171,10 @@ fn from_faults(
     faults: Result<&Vec<String>, &String>,
     passed: String,
     failed: String,
-) -> Finding {
+) -> CheckResult {
     match faults {
         Ok(faults) if faults.is_empty() => Outcome::Ok.of(subject, passed),
-        Ok(faults) => Finding { details: faults.clone(), ..Outcome::Fault.of(subject, failed) },
+        Ok(faults) => CheckResult { details: faults.clone(), ..Outcome::Fault.of(subject, failed) },
         Err(cause) => Outcome::Unknown.of(subject, cause),
     }
 }

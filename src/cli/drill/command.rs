@@ -52,7 +52,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
 #[cfg(test)]
 mod tests {
     use fencedlock_rules::drill::{
-        ExaminationResult, ExaminedBoundary, RealRefusals, Report, Worker, Workers,
+        DrillReport, ExaminationResult, ExaminedBoundary, RealRefusals, Worker, Workers,
     };
     use fencedlock_testkit::published::{published_schema, validation_errors};
     use serde_json::{Value, json};
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     /// A report that has every optional section.
-    fn report() -> Report {
+    fn report() -> DrillReport {
         let lock = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock",
             "metadata": {"name": "a", "namespace": "n"},
             "spec": {"class": "CorrectnessCritical", "coordinator": {"lease": {"name": "a"}}},
@@ -103,7 +103,7 @@ mod tests {
             refusals: vec![RealRefusals { boundary: "b".into(), refused: None }],
         };
         let at = Time("2026-12-04T00:00:00Z".parse().unwrap());
-        Report {
+        DrillReport {
             last_claims: [("b".into(), Time("2026-12-03T21:00:00Z".parse().unwrap()))].into(),
             ..drill::report(&serde_json::from_value(lock).unwrap(), &[found, missing], Some(workers), at)
         }
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn published_json_schema_is_current_and_matches_the_output() {
         let generator = schemars::generate::SchemaSettings::default().for_serialize().into_generator();
-        let schema = published_schema("drill.schema.json", &generator.into_root_schema_for::<Report>());
+        let schema = published_schema("drill.schema.json", &generator.into_root_schema_for::<DrillReport>());
         let mut report: Value = serde_json::to_value(report()).unwrap();
         assert_eq!(validation_errors(&schema, &report), Vec::<String>::new());
         report["boundaries"][0]["conduct"] = "Perfect".into();

@@ -7,10 +7,10 @@ use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::{format_micros, printable, shorten},
 };
-use fencedlock_rules::drill::{Conduct, Rehearsed, Report, Workers};
+use fencedlock_rules::drill::{Conduct, DrillReport, Rehearsed, Workers};
 
 /// Renders the complete report.
-pub(super) fn render(report: &Report) -> String {
+pub(super) fn render(report: &DrillReport) -> String {
     let lock = &report.lock;
     let mut text = format!(
         "Drill of FencedLock {}/{}, {}\n\n",
@@ -122,7 +122,7 @@ fn workers_section(workers: &Workers) -> String {
     std::iter::once("\nWith real workers:\n".to_owned()).chain(lines).collect()
 }
 
-fn conclusion(report: &Report) -> &'static str {
+fn conclusion(report: &DrillReport) -> &'static str {
     if report.passed {
         "Passed: every enforcing boundary refused stale writes, and no problem is unresolved."
     } else if report.workers.is_some() {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_catalog::{
-    findings::Finding,
+    findings::AuditFinding,
     systems::{catalog, external_effects},
 };
 use fencedlock_core::api::{
@@ -45,7 +45,7 @@ pub(super) struct FencedAccount {
     /// Whether an External boundary of the lock accounts for the controller's known effects.
     pub(super) has_delegated_effects: bool,
     /// Settings under which the guard would stop legitimate work.
-    pub(super) findings: Vec<Finding>,
+    pub(super) findings: Vec<AuditFinding>,
 }
 
 /// The valid boundaries of type ServiceAccount whose lock has a Lease, by namespace and name.

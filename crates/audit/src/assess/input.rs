@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet, btree_map::Entry};
 
 use fencedlock_catalog::findings::{
-    Finding, Severity, catalogue as rule,
+    AuditFinding, Severity, catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::api::LockClass;
@@ -233,7 +233,7 @@ fn insert_declaration<Spec: PartialEq, Status>(
 }
 
 /// Locates a finding in the baseline file instead of a manifest.
-fn locate_in_baseline(baseline: &Baseline, object: ObjectId, finding: Finding) -> LocatedFinding {
+fn locate_in_baseline(baseline: &Baseline, object: ObjectId, finding: AuditFinding) -> LocatedFinding {
     let place = SourceLocation {
         file: baseline.file.clone(),
         line: u32::from(!baseline.file.is_empty()),

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use fencedlock_catalog::findings::{
-    Finding, Severity, catalogue as rule,
+    AuditFinding, Severity, catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation, annotations},
     suppress,
     suppress::Suppression,
@@ -85,7 +85,7 @@ pub struct Declared<K> {
     /// Schema validation errors.
     pub errors: Vec<FieldError>,
     /// Findings from parsing and validating the document.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<AuditFinding>,
     /// The suppressions in the object's annotations.
     pub suppressions: Vec<Suppression>,
     /// `spec.lockRef.name`, even if the object is invalid.
@@ -214,7 +214,7 @@ fn parse_declaration<K: DeserializeOwned, O: From<K>>(
     value: &Value,
     id: ObjectId,
     place: &SourceLocation,
-    field_finding: fn(&FieldError, &Value) -> Finding,
+    field_finding: fn(&FieldError, &Value) -> AuditFinding,
 ) -> Declared<O> {
     let errors = schema::check(&id.kind, value);
     let (suppressions, mut findings) = suppress::read(annotations(value));

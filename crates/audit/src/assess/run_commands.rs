@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use fencedlock_catalog::findings::{Finding, catalogue as rule, object::LocatedFinding};
+use fencedlock_catalog::findings::{AuditFinding, catalogue as rule, object::LocatedFinding};
 use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
 use k8s_openapi::jiff::Timestamp;
 
@@ -69,7 +69,11 @@ fn locks_that_need_a_claim<'a>(
     needing.collect()
 }
 
-fn unusable_lock(WorkloadCommand { id, .. }: &WorkloadCommand<'_>, name: &str, is_declared: bool) -> Finding {
+fn unusable_lock(
+    WorkloadCommand { id, .. }: &WorkloadCommand<'_>,
+    name: &str,
+    is_declared: bool,
+) -> AuditFinding {
     let problem = if is_declared {
         "that FencedLock has no Lease, so the command never starts: set its spec.coordinator.lease".to_owned()
     } else {
@@ -83,7 +87,7 @@ fn unusable_lock(WorkloadCommand { id, .. }: &WorkloadCommand<'_>, name: &str, i
         .finds(name, format!("the command has fencedlock run --lock {name}, and {problem}"))
 }
 
-fn missing_run(workload: &WorkloadCommand<'_>, lock: &Declared<LockObject>) -> Option<Finding> {
+fn missing_run(workload: &WorkloadCommand<'_>, lock: &Declared<LockObject>) -> Option<AuditFinding> {
     let name = &*lock.id.name;
     let is_wrapped = workload.run_locks.iter().any(|run| {
         let namespace = run.namespace.as_deref().unwrap_or(&workload.id.namespace);

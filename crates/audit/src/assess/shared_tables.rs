@@ -1,6 +1,6 @@
 //! Predicts from manifests what the operator will report about shared tables and fences per key.
 
-use fencedlock_catalog::findings::{Finding, catalogue};
+use fencedlock_catalog::findings::{AuditFinding, catalogue};
 use fencedlock_core::api::{
     BoundaryVerdict, FencedLockSpec, LimitName, StoreIdExt, WriteBoundarySpec,
     conditions::reason,
@@ -43,7 +43,7 @@ pub(super) fn predict<'a>(
 }
 
 /// Reports the fields that have no effect, because the lock has no fences per key.
-pub(super) fn ineffective_fields(lock: &FencedLockSpec, spec: &WriteBoundarySpec) -> Vec<Finding> {
+pub(super) fn ineffective_fields(lock: &FencedLockSpec, spec: &WriteBoundarySpec) -> Vec<AuditFinding> {
     let Some(sql) = spec.sql_tables().filter(|_| !lock.is_keyed_at(spec)) else {
         return Vec::new();
     };

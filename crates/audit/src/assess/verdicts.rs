@@ -1,7 +1,7 @@
 //! Computes the verdict and findings of one lock or boundary.
 
 use fencedlock_catalog::findings::{
-    Finding, catalogue,
+    AuditFinding, catalogue,
     object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation},
     suppress::Suppression,
 };
@@ -76,7 +76,7 @@ pub(super) fn record_findings(
     place: &SourceLocation,
     suppressions: &[Suppression],
     now: Timestamp,
-    findings: impl IntoIterator<Item = Finding>,
+    findings: impl IntoIterator<Item = AuditFinding>,
 ) {
     let located =
         |finding, excused| LocatedFinding { object: object.clone(), place: place.clone(), finding, excused };
@@ -194,7 +194,7 @@ fn downgrade_finding(
     name: &NamespacedName,
     declared: &Declared<LockObject>,
     index: &DeclarationIndex<'_>,
-) -> Option<Finding> {
+) -> Option<AuditFinding> {
     let was_critical = || {
         let on_lease = declared
             .lease
@@ -265,7 +265,7 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
 fn compare_with_status(
     lock: &LockObject,
     evaluation: &mut fencedlock_rules::lock::LockEvaluation,
-) -> Option<Finding> {
+) -> Option<AuditFinding> {
     let differs = |message: String| Some(catalogue::STATUS_DIFFERS.finds("", message));
     let Some((status, recorded)) = lock.status.as_deref().and_then(|status| Some((status, status.verdict?)))
     else {

@@ -3,7 +3,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use fencedlock_catalog::findings::{
-    Finding,
+    AuditFinding,
     object::{ObjectId, SourceLocation},
     suppress::Suppression,
 };
@@ -90,7 +90,7 @@ pub struct InventoryResult {
     pub workloads: usize,
     /// Findings about elections and suppressions, for declared and undeclared locks. Each comes with its
     /// object, source location and suppressions.
-    pub findings: Vec<(ObjectId, SourceLocation, Vec<Suppression>, Finding)>,
+    pub findings: Vec<(ObjectId, SourceLocation, Vec<Suppression>, AuditFinding)>,
 }
 
 /// What a workload's command lines show about the way in which it takes its lock.

@@ -7,7 +7,7 @@ use std::{
 
 use aho_corasick::AhoCorasick;
 use fencedlock_catalog::{
-    findings::{Finding, object::ObjectId},
+    findings::{AuditFinding, object::ObjectId},
     systems,
     systems::{SignSet, catalog},
 };
@@ -99,7 +99,7 @@ impl ConfigMaps {
         &self,
         namespace: &Arc<str>,
         container: &ParsedContainer,
-    ) -> Option<Finding> {
+    ) -> Option<AuditFinding> {
         match &container.fencing {
             FencingSetting::On => return None,
             FencingSetting::Off(source) => return Some(fencing_off::finding(&container.name, source, false)),

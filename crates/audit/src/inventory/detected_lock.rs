@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use fencedlock_catalog::findings::{
-    Finding, Rule, catalogue, leases,
+    AuditFinding, Rule, catalogue, leases,
     object::{ObjectId, SourceLocation},
     suppress::Suppression,
 };
@@ -63,7 +63,7 @@ pub struct DetectedLock {
 }
 
 /// A finding with its object, source location and suppressions.
-pub(crate) type ObjectFinding = (ObjectId, SourceLocation, Vec<Suppression>, Finding);
+pub(crate) type ObjectFinding = (ObjectId, SourceLocation, Vec<Suppression>, AuditFinding);
 
 /// Whether a rule reports undeclared locks.
 pub fn is_undeclared(rule: &Rule) -> bool {
@@ -78,12 +78,12 @@ pub fn is_undeclared(rule: &Rule) -> bool {
 
 impl DetectedLock {
     /// Attributes a finding to the lock's object.
-    pub(crate) fn locate(&self, finding: Finding) -> ObjectFinding {
+    pub(crate) fn locate(&self, finding: AuditFinding) -> ObjectFinding {
         (self.object.clone(), self.place.clone(), self.suppressions.clone(), finding)
     }
 
     /// Returns the finding that reports this lock as undeclared.
-    pub fn finding(&self) -> Finding {
+    pub fn finding(&self) -> AuditFinding {
         let (container, message) = match &self.form {
             LockMechanism::Election { container, lease, namespace, shown_by } => {
                 let on = lease.as_ref().map_or_else(

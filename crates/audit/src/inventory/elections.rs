@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 
 use fencedlock_catalog::{
-    findings::{Finding, Severity, catalogue as rule},
+    findings::{AuditFinding, Severity, catalogue as rule},
     systems,
     systems::{ContainerMatch, ResolvedName, SignSet, SignSources, SystemLock, catalog},
 };
@@ -31,7 +31,7 @@ use super::{
 pub(super) struct DetectedElection {
     pub(super) lock: DetectedLock,
     /// Configuration problems, reported whether or not the lock is declared.
-    pub(super) findings: Vec<Finding>,
+    pub(super) findings: Vec<AuditFinding>,
     pub(super) times: ElectionDeadlines,
     /// The application's name, if it acts on the whole cluster regardless of its namespace.
     pub(super) cluster_wide_application: Option<&'static str>,
@@ -44,7 +44,7 @@ pub(super) struct WorkloadLocks {
     /// Locks that are not Kubernetes objects, and singleton patterns.
     pub(super) others: Vec<DetectedLock>,
     /// Findings for applications that must run as a single instance but do not.
-    pub(super) findings: Vec<Finding>,
+    pub(super) findings: Vec<AuditFinding>,
     pub(super) roles: Vec<ContainerRole>,
 }
 
@@ -381,7 +381,7 @@ fn single_instance_finding(
     workload: &Workload,
     container: &ParsedContainer,
     alone: systems::SingleInstance,
-) -> Option<Finding> {
+) -> Option<AuditFinding> {
     let when = workload.concurrency.overlap_reason()?;
     let systems::SingleInstance { system, consequence: why, fix } = alone;
     let severity = match (&workload.concurrency, fix) {
@@ -406,7 +406,7 @@ fn check_election(
     workload: &Workload,
     resolved: &ResolvedContainer<'_>,
     lock: Option<&SystemLock>,
-) -> (ElectionDeadlines, Vec<Finding>) {
+) -> (ElectionDeadlines, Vec<AuditFinding>) {
     let ResolvedContainer { container, settings, .. } = resolved;
     let (times, mut findings) = timing::check(
         &container.name,

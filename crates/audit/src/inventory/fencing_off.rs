@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use fencedlock_catalog::{
-    findings::{Finding, Severity, catalogue as rule},
+    findings::{AuditFinding, Severity, catalogue as rule},
     systems::for_each_entry,
 };
 use fencedlock_core::util::text::{normalized, shell_words};
@@ -63,7 +63,7 @@ fn mentions_fencing(text: &str) -> bool {
 }
 
 /// `source` names the setting. One in a file is less certain, because it may belong to an inactive profile.
-pub(super) fn finding(container: &str, source: &str, is_in_file: bool) -> Finding {
+pub(super) fn finding(container: &str, source: &str, is_in_file: bool) -> AuditFinding {
     let message = format!(
         "container {container} turns fencing off in {source}, so its locks take no fence, and fail once a guard \
          enforces them. Remove the setting: it is only for tests and development"

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_catalog::findings::{
-    Finding,
+    AuditFinding,
     leases::LeaseUse,
     object::{ObjectId, SourceLocation, annotations},
     suppress::{self, Suppression},
@@ -25,7 +25,7 @@ pub struct LeaseSummary {
     pub owner: Option<String>,
     suppressions: Vec<Suppression>,
     /// Findings for invalid suppression annotations.
-    pub(crate) suppression_errors: Vec<Finding>,
+    pub(crate) suppression_errors: Vec<AuditFinding>,
 }
 
 /// Parses a Lease. Returns `None` if it is not an application's lock.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use fencedlock_catalog::{
-    findings::{Finding, catalogue as rule},
+    findings::{AuditFinding, catalogue as rule},
     systems::SingleInstance,
 };
 
@@ -52,7 +52,7 @@ pub(super) fn apply_scaling(workloads: &mut [Workload]) {
 pub(super) fn findings<'a>(
     roles: &[(&'a Workload, ContainerRole)],
     all: &[Workload],
-) -> Vec<(&'a Workload, Finding)> {
+) -> Vec<(&'a Workload, AuditFinding)> {
     let poolers: Vec<_> = roles
         .iter()
         .filter(|(_, role)| matches!(role.kind, RoleKind::Pooler))

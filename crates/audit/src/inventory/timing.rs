@@ -7,7 +7,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use fencedlock_catalog::findings::{Finding, catalogue as rule, object::ObjectId};
+use fencedlock_catalog::findings::{AuditFinding, catalogue as rule, object::ObjectId};
 
 use super::settings::{ElectionSetting, SettingKind, parse_duration};
 
@@ -30,7 +30,7 @@ pub(crate) fn check(
     container: &str,
     settings: &[Cow<'_, ElectionSetting>],
     [default_lease, default_renew, default_retry]: [u64; 3],
-) -> (ElectionDeadlines, Vec<Finding>) {
+) -> (ElectionDeadlines, Vec<AuditFinding>) {
     let set = |what: SettingKind| {
         let found = settings.iter().rev().find(|setting| {
             setting.kind == what && setting.value.as_ref().is_some_and(|value| !value.is_empty())
@@ -95,7 +95,7 @@ pub(super) fn check_shared_lease(
     lease: &str,
     other: &ObjectId,
     other_times: ElectionDeadlines,
-) -> Option<Finding> {
+) -> Option<AuditFinding> {
     (other_times.lease_duration > times.lease_duration && other_times.step_down_after >= times.lease_duration)
         .then(|| {
             let message = format!(

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use fencedlock_catalog::findings::{Finding, catalogue as rule, object::ObjectId};
+use fencedlock_catalog::findings::{AuditFinding, catalogue as rule, object::ObjectId};
 
 use super::workload::Workload;
 
@@ -20,7 +20,7 @@ pub(super) fn read_write_once_claims(workloads: &[Workload]) -> HashSet<(String,
 pub(super) fn concurrent_writer_findings(
     workload: &Workload,
     claims: &HashSet<(String, String)>,
-) -> Vec<Finding> {
+) -> Vec<AuditFinding> {
     let Some(overlap) = workload.concurrency.overlap_reason() else { return Vec::new() };
     let shared = workload
         .claims

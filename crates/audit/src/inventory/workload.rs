@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use fencedlock_catalog::{
     findings::{
-        Finding,
+        AuditFinding,
         object::{ObjectId, SourceLocation, annotations},
         suppress,
         suppress::Suppression,
@@ -57,7 +57,7 @@ pub struct Workload {
     pub(super) singletons: Vec<Single>,
     pub(super) suppressions: Vec<Suppression>,
     /// Findings for invalid suppression annotations.
-    pub(super) suppression_errors: Vec<Finding>,
+    pub(super) suppression_errors: Vec<AuditFinding>,
     /// Whether the manifest sets a namespace. Manifests often omit it on the workload but set it in role
     /// bindings.
     pub(super) has_namespace: bool,
@@ -85,7 +85,7 @@ impl Workload {
     }
 
     /// Attributes a finding to the workload.
-    pub(super) fn locate(&self, finding: Finding) -> ObjectFinding {
+    pub(super) fn locate(&self, finding: AuditFinding) -> ObjectFinding {
         (self.reported_id().clone(), self.place.clone(), self.suppressions.clone(), finding)
     }
 

@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{DrillProbe, ProbeOutcome},
     util::text::format_micros,
 };
-use fencedlock_rules::drill::{Conduct, Rehearsed, Report};
+use fencedlock_rules::drill::{Conduct, DrillReport, Rehearsed};
 use maud::{Markup, html};
 
 use super::{
@@ -19,7 +19,7 @@ use super::{
 ///
 /// # Errors
 /// When `out` cannot be written to.
-pub fn write(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
+pub fn write(out: &mut impl io::Write, report: &DrillReport) -> io::Result<()> {
     let lock = &report.lock;
     let (symbol, conclusion) =
         if report.passed { ("✓", "Drill passed") } else { ("✕", "Drill not passed") };
@@ -38,7 +38,7 @@ pub fn write(out: &mut impl io::Write, report: &Report) -> io::Result<()> {
     out.write_all(document::render(&title, PageMode::File, &header, &content(report)).0.as_bytes())
 }
 
-fn content(report: &Report) -> Markup {
+fn content(report: &DrillReport) -> Markup {
     html! {
         (problems(report))
         section {
@@ -68,7 +68,7 @@ fn content(report: &Report) -> Markup {
 }
 
 /// Renders the unresolved problems that prevent the drill from passing.
-fn problems(report: &Report) -> Markup {
+fn problems(report: &DrillReport) -> Markup {
     let by_boundary: Vec<_> =
         report.boundaries.iter().filter_map(|boundary| Some((&boundary.name, boundary.doubt()?))).collect();
     html! {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use fencedlock_catalog::findings::{
-    Finding,
+    AuditFinding,
     object::{LocatedFinding, ObjectId},
 };
 use fencedlock_core::{
@@ -140,7 +140,7 @@ fn partition_findings<'a>(
     (by_lock, others)
 }
 
-fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &Finding) -> bool {
+fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
     if !is_verdict_rule(&lock.judged, finding.rule) {
         return false;
     }

@@ -34,7 +34,8 @@ const VERSION: &str = "fencedlock.dev/audit/v1";
 /// The output of `fencedlock audit --output json`.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Report<'a> {
+#[schemars(rename = "Report")]
+pub(crate) struct JsonReport<'a> {
     /// The version of the report format: `fencedlock.dev/audit/v1`.
     version: &'static str,
     /// The time used for the evaluation: that of the audit, or `--as-of`.
@@ -43,7 +44,7 @@ pub(crate) struct Report<'a> {
     /// The declared locks.
     locks: Vec<Lock<'a>>,
     /// All findings, most severe first, including suppressed and baseline findings.
-    findings: Vec<Finding<'a>>,
+    findings: Vec<JsonFinding<'a>>,
     /// Detected locks that no FencedLock declares.
     unclassified: Vec<Unclassified<'a>>,
     /// The calls in source code that take a lock, declared or not.
@@ -200,7 +201,8 @@ struct Boundaries {
 /// A problem reported by an audit rule.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct Finding<'a> {
+#[schemars(rename = "Finding")]
+struct JsonFinding<'a> {
     /// The rule's id. Ids are stable.
     rule: &'a str,
     severity: Severity,
@@ -278,7 +280,7 @@ pub(crate) fn render(
 ) -> serde_json::Result<String> {
     let counts = FindingCounts::new(result);
     let unread = survey.unread(result);
-    let report = Report {
+    let report = JsonReport {
         version: VERSION,
         as_of: Time(options.now),
         summary: Summary {
@@ -322,7 +324,7 @@ pub(super) fn schema() -> schemars::Schema {
     schemars::generate::SchemaSettings::default()
         .for_serialize()
         .into_generator()
-        .into_root_schema_for::<Report<'static>>()
+        .into_root_schema_for::<JsonReport<'static>>()
 }
 
 fn object(id: &ObjectId) -> Object<'_> {
@@ -355,8 +357,8 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
     }
 }
 
-fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages) -> Finding<'a> {
-    Finding {
+fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages) -> JsonFinding<'a> {
+    JsonFinding {
         rule: found.finding.rule.id,
         severity: found.finding.severity,
         object: (!found.object.kind.is_empty()).then(|| object(&found.object)),

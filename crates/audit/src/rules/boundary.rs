@@ -4,7 +4,7 @@
 
 use fencedlock_catalog::findings::{
     catalogue as rule,
-    finding::{Finding, Severity},
+    finding::{AuditFinding, Severity},
 };
 use fencedlock_core::api::{
     BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch, kinds::WriteBoundarySpecExt,
@@ -35,7 +35,7 @@ pub struct BoundaryRuleInput<'a> {
 }
 
 /// Returns the findings for a boundary.
-pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<Finding> {
+pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
     let mut findings = Vec::new();
     if boundary.judged.verdict == BoundaryVerdict::Invalid {
         findings.push(rule::FIELD_INVALID.finds("", &boundary.judged.message));
@@ -58,7 +58,7 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<Finding> {
 }
 
 /// Converts a schema validation error of a WriteBoundary into a finding.
-pub fn field_finding(error: &FieldError, object: &Value) -> Finding {
+pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
     const TEMPLATE: &str = "spec.external.idempotencyKey.template";
     let template =
         object.pointer("/spec/external/idempotencyKey/template").and_then(Value::as_str).unwrap_or_default();
@@ -70,7 +70,7 @@ pub fn field_finding(error: &FieldError, object: &Value) -> Finding {
     rule.finds(&error.path, error.to_string())
 }
 
-fn expires_soon(boundary: &BoundaryRuleInput<'_>) -> Option<Finding> {
+fn expires_soon(boundary: &BoundaryRuleInput<'_>) -> Option<AuditFinding> {
     let accepted = boundary.spec.risk_acceptance.as_ref()?;
     let (term, _) = acceptance::expiry_state(accepted, boundary.now, boundary.soon);
     (term == acceptance::ExpiryState::EndsSoon).then(|| {
@@ -86,7 +86,7 @@ fn expires_soon(boundary: &BoundaryRuleInput<'_>) -> Option<Finding> {
     })
 }
 
-fn lock_as_receiver(spec: &WriteBoundarySpec) -> Option<Finding> {
+fn lock_as_receiver(spec: &WriteBoundarySpec) -> Option<AuditFinding> {
     let receiver = spec.receiver()?;
     let word = keywords::lock_service(receiver)?;
     let message = format!(
@@ -100,7 +100,7 @@ fn lock_as_receiver(spec: &WriteBoundarySpec) -> Option<Finding> {
 
 /// Reports the entries of `exemptRoles` that look like patterns. A quoted name may contain these characters, so
 /// the findings are warnings.
-fn role_patterns(postgres: &PostgresBoundary) -> impl Iterator<Item = Finding> {
+fn role_patterns(postgres: &PostgresBoundary) -> impl Iterator<Item = AuditFinding> {
     let roles = postgres.exempt_roles.iter().map(|exempt| &exempt.role).enumerate();
     roles.filter(|(_, role)| role.contains(['*', '%', '?'])).map(|(index, role)| {
         let field = format!("spec.postgres.exemptRoles[{index}].role");
@@ -112,7 +112,7 @@ fn role_patterns(postgres: &PostgresBoundary) -> impl Iterator<Item = Finding> {
     })
 }
 
-fn statement_finding(postgres: &PostgresBoundary, writes: Option<WritesPerEpoch>) -> Option<Finding> {
+fn statement_finding(postgres: &PostgresBoundary, writes: Option<WritesPerEpoch>) -> Option<AuditFinding> {
     let declared = postgres.conditional_update.as_ref()?;
     let (mistake, explanation) = mistakes::mistake(declared, &postgres.tables, writes?)?;
     let rule = match mistake {

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use fencedlock_catalog::{
-    findings::{catalogue::CONTROLLER_MAY_BE_BLOCKED, finding::Finding},
+    findings::{catalogue::CONTROLLER_MAY_BE_BLOCKED, finding::AuditFinding},
     systems::KnownController,
 };
 use fencedlock_core::{
@@ -17,7 +17,7 @@ pub(crate) fn check(
     pod_namespace: &str,
     controllers: &[&KnownController],
     workloads: &[String],
-) -> Vec<Finding> {
+) -> Vec<AuditFinding> {
     let Some(account) = &spec.service_account else { return Vec::new() };
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     let mut findings = Vec::new();

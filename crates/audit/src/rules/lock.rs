@@ -5,7 +5,7 @@
 use fencedlock_catalog::{
     findings::{
         catalogue, catalogue as rule,
-        finding::{Finding, Rule, Severity},
+        finding::{AuditFinding, Rule, Severity},
     },
     systems::catalog,
 };
@@ -40,7 +40,7 @@ pub struct LockRuleInput<'a> {
 }
 
 /// Returns the findings for a lock, most severe first.
-pub fn check(lock: &LockRuleInput<'_>) -> Vec<Finding> {
+pub fn check(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let is_critical = lock.spec.class == LockClass::CorrectnessCritical;
     let boundary_findings = lock.boundaries.iter().filter_map(|required| boundary_finding(lock, required));
     let mut findings: Vec<_> =
@@ -88,7 +88,7 @@ pub fn check(lock: &LockRuleInput<'_>) -> Vec<Finding> {
 }
 
 /// Converts a schema validation error of a FencedLock into a finding.
-pub fn field_finding(error: &FieldError, object: &Value) -> Finding {
+pub fn field_finding(error: &FieldError, object: &Value) -> AuditFinding {
     let class = object.pointer("/spec/class");
     if error.path == "spec.class" && class.is_none_or(|class| class.is_null() || class.as_str() == Some("")) {
         let message = "spec.class is not set: choose CorrectnessCritical if concurrent owners would corrupt \
@@ -99,7 +99,7 @@ pub fn field_finding(error: &FieldError, object: &Value) -> Finding {
 }
 
 /// Returns the finding for a verdict that is not compliant.
-fn verdict_finding(lock: &LockRuleInput<'_>) -> Option<Finding> {
+fn verdict_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let evaluation = lock.judged;
     let rule = match verdict_rule(evaluation)? {
         rule if *rule == rule::CRITICAL_LOCK_WITHOUT_BOUNDARY => return Some(without_boundary(lock)),
@@ -144,7 +144,7 @@ fn unproven_rule(reason: &str) -> &'static Rule {
 }
 
 /// Reports a critical lock without boundaries, and recommends a type if its Lease is a known controller's.
-fn without_boundary(lock: &LockRuleInput<'_>) -> Finding {
+fn without_boundary(lock: &LockRuleInput<'_>) -> AuditFinding {
     let lease = lock.spec.coordinator.lease.as_ref().map(|lease| lease.name.as_str());
     let advice = catalog().controllers(&[], lease).first().map_or_else(String::new, |controller| {
         format!(". One of type ServiceAccount fences all API writes of {}", controller.name)
@@ -154,7 +154,7 @@ fn without_boundary(lock: &LockRuleInput<'_>) -> Finding {
 
 /// Lowers the severity of expected states: a pending proof, which is unavoidable in manifests, a drain, and
 /// Observe mode, which is the documented first step.
-fn soften_pending(lock: &LockRuleInput<'_>, reason: &str, finding: Finding) -> Finding {
+fn soften_pending(lock: &LockRuleInput<'_>, reason: &str, finding: AuditFinding) -> AuditFinding {
     match reason {
         reason::PROOF_PENDING if !lock.is_cluster => finding.at_most(Severity::Info),
         reason::PROOF_PENDING | reason::DRAINING | reason::OBSERVING => finding.at_most(Severity::Warning),
@@ -163,7 +163,7 @@ fn soften_pending(lock: &LockRuleInput<'_>, reason: &str, finding: Finding) -> F
 }
 
 /// Returns the finding for a required boundary that is neither proven nor covered by a risk acceptance.
-fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Option<Finding> {
+fn boundary_finding(lock: &LockRuleInput<'_>, required: &RequiredBoundary) -> Option<AuditFinding> {
     let name = required.name.as_str();
     let evaluation = match &required.found {
         BoundaryLookup::Missing | BoundaryLookup::OtherLock(_) => {
@@ -204,7 +204,7 @@ fn unordered_token_rule(spec: &FencedLockSpec) -> &'static Rule {
 
 /// Reports an unordered token even if the verdict has a more severe reason, because the user would hit it
 /// after fixing that.
-fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<Finding> {
+fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let is_reported = lock.judged.reason == reason::TOKEN_NOT_ORDERED;
     let token = lock.spec.compared_token(lock.specs.iter().map(|(_, spec)| *spec));
     let message = fencedlock_rules::lock::unordered_token_message(token).filter(|_| !is_reported)?;
@@ -212,7 +212,7 @@ fn unordered_token_finding(lock: &LockRuleInput<'_>) -> Option<Finding> {
 }
 
 /// Reports the boundaries whose contract is at most `AfterAcceptance`, if the lock needs a stronger one.
-fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<Finding> {
+fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let is_needed =
         lock.spec.class == LockClass::CorrectnessCritical && lock.spec.contract == Contract::AfterActivation;
     // Once there is a proof, the verdict reports this.
@@ -240,7 +240,7 @@ fn weak_contracts(lock: &LockRuleInput<'_>) -> Vec<Finding> {
 }
 
 /// Reports a critical lock's missing `spec.purpose` or `spec.replay`.
-fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<Finding> {
+fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<AuditFinding> {
     let mut findings = Vec::new();
     if lock.spec.purpose.as_ref().is_none_or(|purpose| purpose.trim().is_empty()) {
         let message = "spec.purpose is not set: describe in one sentence, for the on-call engineer, what \
@@ -266,7 +266,7 @@ fn missing_fields(lock: &LockRuleInput<'_>) -> Vec<Finding> {
 }
 
 /// Reports an efficiency-only lock whose names or purpose suggest that it protects data.
-pub(super) fn mentions_data(lock: &LockRuleInput<'_>) -> Option<Finding> {
+pub(super) fn mentions_data(lock: &LockRuleInput<'_>) -> Option<AuditFinding> {
     let lease = lock.spec.coordinator.lease.as_ref().map_or("", |lease| lease.name.as_str());
     let mut fields = vec![
         ("its name", lock.name),

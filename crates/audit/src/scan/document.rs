@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use fencedlock_catalog::findings::{
-    Finding, Severity, catalogue as rule,
+    AuditFinding, Severity, catalogue as rule,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
 use fencedlock_core::{
@@ -96,7 +96,7 @@ impl Extracted {
     }
 
     /// Adds a finding that is not about an object.
-    pub(crate) fn report(&mut self, file: Arc<str>, line: u32, finding: Finding) {
+    pub(crate) fn report(&mut self, file: Arc<str>, line: u32, finding: AuditFinding) {
         self.items.push(problem(ObjectId::default(), SourceLocation { file, line, context: None }, finding));
     }
 
@@ -188,7 +188,7 @@ impl Document<'_> {
         line: u32,
         namespace: &Arc<str>,
         extracted: &mut Extracted,
-    ) -> Option<Finding> {
+    ) -> Option<AuditFinding> {
         let is_declaration = ["FencedLock", "WriteBoundary"].iter().any(|kind| value["kind"] == *kind);
         let finding = self.non_manifest_finding(value).or_else(|| {
             let nested = (!is_declaration).then(|| self.nested_finding(value))??;
@@ -203,7 +203,7 @@ impl Document<'_> {
     }
 
     /// Reports a value that parses but is not a manifest that the audit can evaluate.
-    fn non_manifest_finding(&self, value: &Value) -> Option<Finding> {
+    fn non_manifest_finding(&self, value: &Value) -> Option<AuditFinding> {
         let unreadable = |message: &str| rule::UNREADABLE_DOCUMENT.finds(fingerprint(self.text), message);
         // A document parses as a string if it starts with "// comment" or is a command's error message.
         if self.is_relevant() && !value.is_object() && !value.is_null() {
@@ -227,7 +227,7 @@ impl Document<'_> {
             .then(|| cap_unless(self.mentions_fencedlock, Severity::Info, unrendered::unapplied_patch()))
     }
 
-    fn nested_finding(&self, value: &Value) -> Option<Finding> {
+    fn nested_finding(&self, value: &Value) -> Option<AuditFinding> {
         let path = self.mentions_fencedlock.then(|| read::nested_declaration_path(value))??;
         let path = path.trim_start_matches('.');
         let message = format!(
@@ -237,7 +237,7 @@ impl Document<'_> {
         Some(rule::UNREADABLE_DOCUMENT.finds(path, message))
     }
 
-    fn parse_finding(&self, problem: &ParseProblem) -> Finding {
+    fn parse_finding(&self, problem: &ParseProblem) -> AuditFinding {
         let subject = fingerprint(self.text);
         match problem {
             ParseProblem::Unreadable(_) if !self.is_relevant() && (self.has("{{") || self.has("{%")) => {
@@ -268,7 +268,7 @@ impl Document<'_> {
     }
 }
 
-fn cap_unless(keep_severity: bool, cap: Severity, finding: Finding) -> Finding {
+fn cap_unless(keep_severity: bool, cap: Severity, finding: AuditFinding) -> AuditFinding {
     if keep_severity { finding } else { finding.at_most(cap) }
 }
 
@@ -276,7 +276,7 @@ fn location(chunk: &Chunk, line: u32) -> SourceLocation {
     SourceLocation { file: chunk.file.clone(), line, context: None }
 }
 
-fn problem(object: ObjectId, place: SourceLocation, finding: Finding) -> AuditItem {
+fn problem(object: ObjectId, place: SourceLocation, finding: AuditFinding) -> AuditItem {
     AuditItem::Wrong(Box::new(LocatedFinding { object, place, finding, excused: None }))
 }
 

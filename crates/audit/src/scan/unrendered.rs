@@ -3,18 +3,18 @@
 
 use std::path::Path;
 
-use fencedlock_catalog::findings::{Finding, Severity, catalogue as rule};
+use fencedlock_catalog::findings::{AuditFinding, Severity, catalogue as rule};
 use serde_json::Value;
 
 use crate::{inventory::Release, manifests::KUSTOMIZATION_FILES};
 
 /// The finding for a Helm chart that was not rendered.
-pub(super) fn chart(reason: &str) -> Finding {
+pub(super) fn chart(reason: &str) -> AuditFinding {
     rule::HELM_CHART_NOT_RENDERED.finds("", format!("the chart was not rendered: {reason}"))
 }
 
 /// The finding for a chart's dependency that is not in the repository.
-pub(super) fn dependency(name: &str) -> Finding {
+pub(super) fn dependency(name: &str) -> AuditFinding {
     let message = format!(
         "its dependency {name} is not in the repository and was not rendered: run helm dependency build"
     );
@@ -22,36 +22,36 @@ pub(super) fn dependency(name: &str) -> Finding {
 }
 
 /// The finding for a rendered document that cannot be parsed.
-pub(super) fn output(reason: &str) -> Finding {
+pub(super) fn output(reason: &str) -> AuditFinding {
     rule::HELM_CHART_NOT_RENDERED.finds("", format!("the template's output cannot be read: {reason}"))
 }
 
 /// The finding for a file in a template language that the audit does not render.
-pub(super) fn template() -> Finding {
+pub(super) fn template() -> AuditFinding {
     rule::HELM_CHART_NOT_RENDERED
         .finds("", "the template was not rendered: pipe its output into fencedlock audit -")
 }
 
 /// The finding for Terraform code that installs charts or creates Kubernetes objects.
-pub(super) fn terraform() -> Finding {
+pub(super) fn terraform() -> AuditFinding {
     let message =
         "Terraform code is not evaluated: audit what it has installed with fencedlock audit --cluster";
     rule::HELM_CHART_NOT_RENDERED.finds("", message)
 }
 
 /// The finding for a template without which the rest of its chart was rendered.
-pub(super) fn failed_template(reason: &str) -> Finding {
+pub(super) fn failed_template(reason: &str) -> AuditFinding {
     rule::HELM_CHART_NOT_RENDERED.finds("", format!("the chart was rendered without this template: {reason}"))
 }
 
 /// The finding for a kustomization that was not built.
-pub(super) fn kustomization(reason: &str) -> Finding {
+pub(super) fn kustomization(reason: &str) -> AuditFinding {
     let message = format!("the kustomization was not built, and only its namespace was applied: {reason}");
     rule::PATCH_NOT_APPLIED.finds("", message).at_most(Severity::Info)
 }
 
 /// The finding for an object that another tool renders into manifests, such as a Flux `HelmRelease`.
-pub(super) fn rendered_later(value: &Value) -> Option<Finding> {
+pub(super) fn rendered_later(value: &Value) -> Option<AuditFinding> {
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let group = text("/apiVersion").split('/').next().unwrap_or_default();
     let is_chart = |source| Release::argo_chart(source).or_else(|| source.get("helm")).is_some();
@@ -112,7 +112,7 @@ pub(super) fn is_patching_kustomization(value: &Value, file: &str) -> bool {
 }
 
 /// The finding for kustomize patches that were not applied.
-pub(super) fn unapplied_patch() -> Finding {
+pub(super) fn unapplied_patch() -> AuditFinding {
     let message = "a kustomization patches objects, possibly a FencedLock or WriteBoundary, and the result \
                    was not audited. Run: kustomize build DIRECTORY | fencedlock audit -";
     rule::PATCH_NOT_APPLIED.finds("", message)

@@ -7,7 +7,7 @@ use std::{
 };
 
 use fencedlock_catalog::{
-    findings::{Finding, suppress, suppress::Suppression},
+    findings::{AuditFinding, suppress, suppress::Suppression},
     systems::Language,
 };
 use regex::bytes::{Captures, Regex};
@@ -167,7 +167,7 @@ impl SourceText<'_> {
     }
 
     /// Reads the suppressions in the comments on a line and directly above it.
-    pub(super) fn suppressions(&self, at: usize) -> (Vec<Suppression>, Vec<Finding>) {
+    pub(super) fn suppressions(&self, at: usize) -> (Vec<Suppression>, Vec<AuditFinding>) {
         let mut start = self.line_start(at);
         while let Some(above) = start.checked_sub(1).map(|end| self.line_start(end)..end)
             && self.code[above.clone()].trim_ascii().is_empty()

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc};
 
 use fencedlock_catalog::{
     findings::{
-        Finding, catalogue as rule,
+        AuditFinding, catalogue as rule,
         object::{ObjectId, SourceLocation, annotations},
         suppress::Suppression,
     },
@@ -91,7 +91,7 @@ pub struct LockSite {
     /// The FencedLock that declares the site.
     pub declared_by: Option<ObjectId>,
     /// The suppressions in the comments at the call and in its helpers, and findings for the invalid ones.
-    pub suppressions: (Vec<Suppression>, Vec<Finding>),
+    pub suppressions: (Vec<Suppression>, Vec<AuditFinding>),
 }
 
 impl LockSite {
@@ -109,7 +109,7 @@ impl LockSite {
     }
 
     /// The finding that reports the site as undeclared.
-    pub fn finding(&self, stores: Stores) -> Finding {
+    pub fn finding(&self, stores: Stores) -> AuditFinding {
         let lock =
             self.name.as_ref().map_or_else(|| "a lock".to_owned(), |name| format!("the lock {name:?}"));
         let message = format!(

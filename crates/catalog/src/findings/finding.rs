@@ -45,8 +45,8 @@ pub struct Rule {
 impl Rule {
     /// Creates a finding of this rule. `about` identifies it within its object, even if the message or line
     /// changes.
-    pub fn finds(&'static self, about: impl Into<String>, message: impl Into<String>) -> Finding {
-        Finding { rule: self, severity: self.severity, about: about.into(), message: message.into() }
+    pub fn finds(&'static self, about: impl Into<String>, message: impl Into<String>) -> AuditFinding {
+        AuditFinding { rule: self, severity: self.severity, about: about.into(), message: message.into() }
     }
 }
 
@@ -60,7 +60,7 @@ impl Eq for Rule {}
 
 /// A problem reported by an audit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct AuditFinding {
     /// The rule.
     pub rule: &'static Rule,
     /// The effective severity.
@@ -71,7 +71,7 @@ pub struct Finding {
     pub message: String,
 }
 
-impl Finding {
+impl AuditFinding {
     /// Caps the finding's severity.
     #[must_use]
     pub fn at_most(self, severity: Severity) -> Self {

@@ -4,7 +4,7 @@ use fencedlock_core::{api::OPERATOR_ELECTION_LABEL, util::text::shorten};
 use k8s_openapi::jiff::{Timestamp, civil, tz};
 use serde_json::{Map, Value};
 
-use super::{Finding, catalogue};
+use super::{AuditFinding, catalogue};
 use crate::systems::catalog;
 
 /// What a Lease that an application uses as a lock tells about its use.
@@ -71,7 +71,7 @@ impl LeaseUse {
 }
 
 /// The finding for a Lease without a FencedLock, from its [description](LeaseUse::describe).
-pub fn unclassified(description: &str) -> Finding {
+pub fn unclassified(description: &str) -> AuditFinding {
     let message = format!(
         "{description}, and has no FencedLock: declare it (--scaffold generates the manifest) and choose its \
          class"

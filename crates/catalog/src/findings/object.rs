@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
-use super::Finding;
+use super::AuditFinding;
 
 /// The source location of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -46,7 +46,7 @@ pub struct LocatedFinding {
     /// The object's source location.
     pub place: SourceLocation,
     /// The finding.
-    pub finding: Finding,
+    pub finding: AuditFinding,
     /// The suppression or baseline that excuses the finding, if any.
     pub excused: Option<FindingExemption>,
 }

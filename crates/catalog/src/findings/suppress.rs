@@ -15,7 +15,7 @@ use fencedlock_core::util::text::shorten;
 use k8s_openapi::jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde_json::{Map, Value};
 
-use super::{Finding, Rule, catalogue};
+use super::{AuditFinding, Rule, catalogue};
 
 /// The prefix of a suppression annotation. The rule ID follows it.
 pub const PREFIX: &str = "fencedlock.dev/suppress.";
@@ -32,7 +32,7 @@ pub struct Suppression {
 }
 
 /// Parses the suppressions in an object's annotations, and returns a finding for each invalid one.
-pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<Finding>) {
+pub fn read(annotations: Option<&Map<String, Value>>) -> (Vec<Suppression>, Vec<AuditFinding>) {
     let mut suppressions = Vec::new();
     let mut findings = Vec::new();
     for (name, value) in annotations.into_iter().flatten() {
@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    fn parse(name: &str, value: &str) -> (Vec<Suppression>, Vec<Finding>) {
+    fn parse(name: &str, value: &str) -> (Vec<Suppression>, Vec<AuditFinding>) {
         read(json!({name: value, "other": "x"}).as_object())
     }
 
