@@ -174,7 +174,11 @@ pub struct BoundaryVerdictInput<'a> {
 
 /// Evaluates a boundary and returns the first verdict that applies.
 pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
-    let evidence = facts.evidence.to_internal();
+    let mut evidence = facts.evidence.to_internal();
+    if let rules::evidence::Evidence::Seen(seen) = &mut evidence {
+        // In this type, only `inconclusive` affects the verdict.
+        seen.findings.remove(&Reason::Unfinished(Obstacle::failure(None)));
+    }
     let facts = rules::boundary::BoundaryVerdictInput {
         spec: facts.spec,
         field_errors: facts.field_errors,

@@ -3,6 +3,7 @@
 use fencedlock_core::api::{DrillProbe, KeyFences, LimitName, ObservedWriter, Problem, conditions::reason};
 use fencedlock_memory::Bypass;
 use fencedlock_rules::{
+    SetupFault,
     finding::{Finding, Findings, Obstacle, Reason},
     recorded_findings,
 };
@@ -118,6 +119,8 @@ pub struct Report {
     /// Findings with their fixes, for `status.problems`. They do not affect the verdict. A bypass that is not
     /// repeated here is listed without a fix.
     pub problems: Vec<Problem>,
+    /// The mistake in the set-up that ended the examination early.
+    fault: Option<SetupFault>,
 }
 
 impl From<Examination> for Report {
@@ -135,6 +138,7 @@ impl From<Examination> for Report {
             cannot_terminate: None,
             exempt_logins: None,
             problems: Vec::new(),
+            fault: None,
         }
     }
 }
@@ -182,6 +186,7 @@ impl Report {
             cannot_terminate: findings.first(&Reason::CannotTerminate).map(message),
             exempt_logins: found.exempt_logins,
             problems: findings.problems(),
+            fault: findings.unproven().and_then(|(obstacle, _)| obstacle.fault),
         }
     }
 
@@ -196,7 +201,7 @@ impl Report {
         findings.extend(found.limits.iter().map(|limit| recorded_findings::limit(limit.name, &limit.detail)));
         findings.add_notes(found.notes);
         if found.unfinished.is_some() || self.unproven_reason.is_some() {
-            let obstacle = Obstacle::named(self.unproven_reason.unwrap_or(reason::INCONCLUSIVE));
+            let obstacle = self.unproven_reason.map_or(Obstacle::failure(self.fault), Obstacle::named);
             findings.end_early(obstacle, found.unfinished.unwrap_or_default());
         }
         findings.advise(self.problems);
@@ -211,7 +216,8 @@ impl Report {
             observed_writers: self.observed_writers,
             refused_logins: self.refused_logins,
             warns: self.warns,
-            voids_proof: self.voids_proof,
+            // Any reason here rules out a proof, which the internal `Inconclusive` alone does not.
+            voids_proof: self.voids_proof || self.unproven_reason == Some(reason::INCONCLUSIVE),
             images: self.images,
             keys: self.keys,
             last_claim_at: self.last_claim_at,

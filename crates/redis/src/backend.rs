@@ -10,7 +10,7 @@ use fencedlock_core::{
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    examination::KeepPartial, replication::ReplicationLog, unqueued,
+    proof::examination::KeepPartial, replication::ReplicationLog, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use kube::{Api, Client};

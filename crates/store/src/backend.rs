@@ -11,9 +11,9 @@ use futures::future::BoxFuture;
 
 use super::{
     error::StoreError,
-    examination::{Examination, ExamineError},
     fence::{Fence, Owner},
     permissions::PermissionReader,
+    proof::examination::{Examination, ExamineError},
     replication::Replication,
 };
 use crate::fence::Activation;

@@ -9,7 +9,7 @@ pub mod blocked;
 pub mod catalogue;
 pub mod change_detector;
 pub mod error;
-pub mod examination;
+
 pub mod fence;
 
 mod identity;
@@ -36,10 +36,10 @@ pub use backend::{
     QueuedExamination, Urgency, unqueued,
 };
 pub use error::StoreError;
-pub use examination::{Examination, ExamineError};
 pub use fence::{Activation, Fence, Owner, admits, step};
 pub use identity::OperatorIdentity;
 pub use logins::{RefusedLogins, RefusedLoginsExt};
 pub use permissions::PermissionReader;
+pub use proof::examination::{Examination, ExamineError};
 pub use replication::Replication;
 pub use store::{Store, StoreContext};

@@ -8,8 +8,7 @@ use fencedlock_rules::finding::Finding;
 use super::{
     backend::ExamineRequest,
     blocked::DEFAULT_PATIENCE,
-    examination::KeepPartial,
-    proof::{ClaimForm, GuardScope, Profile, default_limit},
+    proof::{ClaimForm, GuardScope, Profile, default_limit, examination::KeepPartial},
 };
 use crate::Examination;
 

@@ -5,8 +5,10 @@ use std::{fmt, sync::Arc};
 use fencedlock_core::api::{ClaimKind, GuardMode, KubernetesBoundary};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation,
-    OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency, examination::KeepPartial,
-    proof::Outcome, unqueued, weak_map::WeakMap,
+    OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency,
+    proof::{Outcome, examination::KeepPartial},
+    unqueued,
+    weak_map::WeakMap,
 };
 use futures::{
     FutureExt, TryFutureExt,

@@ -7,8 +7,9 @@ use fencedlock_core::api::{
 use fencedlock_rules::finding::{self, Finding, Findings, Reason};
 use fencedlock_store::{
     Examination, ExamineError, ExamineRequest,
-    examination::KeepPartial,
-    proof::{ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, Profile, default_limit},
+    proof::{
+        ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, Profile, default_limit, examination::KeepPartial,
+    },
 };
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 

@@ -52,10 +52,14 @@ pub(crate) fn boundary(
     events.extend(expiry.map(|condition| warning("RiskAcceptanceExpiresSoon", &condition.message)));
     events.extend(ledger(old, new));
     // Each orphan is reported once: when its name first appears in the condition.
-    let has_notes = find(new, on_boundary::GUARD_INSTALLED).is_some_and(|c| c.reason == reason::INSTALLED);
-    let listed = examined.filter(|_| has_notes).into_iter().flat_map(|seen| orphans::listed(&seen.findings));
-    let orphans = listed
-        .filter(|(name, _)| !before.is_some_and(|before| recorded_findings::names_orphan(before, name)));
+    let is_new = |name| {
+        recorded_findings::names_orphan(after, name)
+            && !before.is_some_and(|before| recorded_findings::names_orphan(before, name))
+    };
+    let orphans = examined
+        .into_iter()
+        .flat_map(|seen| orphans::listed(&seen.findings))
+        .filter(|(name, _)| is_new(name));
     events.extend(orphans.map(|(_, orphan)| warning("OrphanedGuard", &orphan.message)));
     let void = void.filter(|_| after.reason.as_deref() != Some(reason::PROOF_VOID));
     events.extend(void.map(|note| warning("ProofVoid", note)));

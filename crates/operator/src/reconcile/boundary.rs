@@ -31,7 +31,7 @@ use crate::{
         deferral::Deferral,
         deletion, installation,
     },
-    error::Error,
+    error::{Error, run_isolated},
     facts,
     metrics::ReconcileKind,
     objects::{display::DisplayDigest, key::Key, parsed::Malformed},
@@ -42,7 +42,7 @@ use crate::{
     write::status,
 };
 
-/// Reconciles one boundary. All steps but the last have a timeout.
+/// Reconciles one boundary, with a timeout.
 pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
     let cached = shard.is_leading().then(|| shard.caches.boundaries.get(key))??;
     let boundary = cached.object.map(|object| Extended::new(object, cached.additions));
@@ -56,7 +56,10 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
     let result = shard.run_reconcile(ReconcileKind::Boundary, key, Box::pin(attempt)).await;
     let requeue = result.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
     // Also after a failed write, because an examination may have to repair the guard.
-    let next_job = boundary.ok().and_then(|boundary| jobs.start(shard, key, &boundary.object));
+    let start = async { Ok(boundary.ok().and_then(|boundary| jobs.start(shard, key, &boundary.object))) };
+    let started =
+        run_isolated(format!("starting the jobs of {key}"), shard.settings.reconcile_timeout, start).await;
+    let next_job = started.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
     [requeue, next_job].into_iter().flatten().min()
 }
 

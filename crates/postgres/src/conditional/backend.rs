@@ -14,8 +14,7 @@ use fencedlock_rules::{
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    examination::KeepPartial,
-    proof::{ClaimForm, GuardScope, ProbeResults, Profile, limit_detail, run},
+    proof::{ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, limit_detail, run},
     sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, future::BoxFuture};

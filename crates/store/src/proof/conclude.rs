@@ -19,7 +19,7 @@ use super::{
     limits::default_limit,
     probe::{Outcome, Probe, ProbeFailure, ProbeRequirement, requirement},
 };
-use crate::{examination::Examination, fence::Fence};
+use crate::{fence::Fence, proof::examination::Examination};
 
 /// The record of a complete proof.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,6 +6,7 @@
 
 pub mod answers;
 pub mod conclude;
+pub mod examination;
 mod limits;
 pub mod probe;
 pub mod run;
@@ -13,9 +14,8 @@ pub mod script;
 
 pub use answers::{ProbeResults, ProbeResultsExt, Refusal};
 pub use conclude::{Proven, conclude, drill_probes, micros, outcomes, results};
+pub use examination::OtherGuard;
 pub use limits::{default_limit, limit_detail};
 pub use probe::{
     ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement,
 };
-
-pub use crate::examination::OtherGuard;

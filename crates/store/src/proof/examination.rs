@@ -6,15 +6,10 @@ use k8s_openapi::jiff::Timestamp;
 use thiserror::Error;
 
 use super::{
-    error::StoreError,
-    fence::Fence,
-    logins::RefusedLogins,
-    proof::{
-        answers::ProbeResults,
-        probe::{Outcome, Probe, Profile},
-    },
-    side_effect::SideEffect,
+    answers::ProbeResults,
+    probe::{Outcome, Probe, Profile},
 };
+use crate::{error::StoreError, fence::Fence, logins::RefusedLogins, side_effect::SideEffect};
 
 /// What an examination found, and what it read in the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -210,7 +205,7 @@ mod tests {
     use fencedlock_core::api::LimitName;
 
     use super::*;
-    use crate::{proof::ProbeFailure, sql_rules::PROFILE};
+    use crate::{proof::probe::ProbeFailure, sql_rules::PROFILE};
 
     /// The result under each policy: `kept`, or an error after which the last proof is `valid` or `void`.
     fn results(examination: &Examination, error: &ExamineError) -> String {
