@@ -16,7 +16,7 @@ use fencedlock_core::{
     api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
     util::text::{printable, shorten},
 };
-use fencedlock_postgres::ledger::read::{Operation, OperationFilter, Reader};
+use fencedlock_postgres::ledger::read::{Operation, OperationFilter, LedgerReader};
 use fencedlock_store::StoreError;
 use kube::ResourceExt;
 
@@ -164,7 +164,7 @@ fn ledger_location(ledger: &Ledger, namespace: &str, lock: &str) -> Result<Ledge
 }
 
 /// Connects to the ledger's database. Also returns the epoch of the lock's current grant.
-async fn open(target: &Target) -> Result<(Reader, Option<u64>), Failure> {
+async fn open(target: &Target) -> Result<(LedgerReader, Option<u64>), Failure> {
     let access = target.database.access("the ledger's database")?;
     // The ledger commands never wait for the operator, so they need no timeout.
     let handle = target.place.lock_handle(&target.lock, ShortDuration::from_secs(0)).await?;
@@ -190,7 +190,7 @@ async fn open(target: &Target) -> Result<(Reader, Option<u64>), Failure> {
         Failure::Other(format!("{handle} has no matching WriteBoundary with spec.external.ledger"))
     })?;
     let location = ledger_location(ledger, &handle.namespace, &target.lock)?;
-    let reader = Reader::connect(&access, location).await.map_err(|error| ledger_error(&error))?;
+    let reader = LedgerReader::connect(&access, location).await.map_err(|error| ledger_error(&error))?;
     Ok((reader, lock.status.and_then(|status| status.grant).map(|grant| grant.epoch.get())))
 }
 

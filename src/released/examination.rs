@@ -201,7 +201,8 @@ impl Report {
         findings.extend(found.limits.iter().map(|limit| recorded_findings::limit(limit.name, &limit.detail)));
         findings.add_notes(found.notes);
         if found.unfinished.is_some() || self.unproven_reason.is_some() {
-            let obstacle = self.unproven_reason.map_or_else(|| Obstacle::failure(self.fault), Obstacle::named);
+            let obstacle =
+                self.unproven_reason.map_or_else(|| Obstacle::failure(self.fault), Obstacle::named);
             findings.end_early(obstacle, found.unfinished.unwrap_or_default());
         }
         findings.advise(self.problems);

@@ -20,11 +20,11 @@ pub async fn remove(
 
 /// A session with a ledger's database.
 #[derive(Debug)]
-pub struct Reader(internal::Reader);
+pub struct Reader(internal::LedgerReader);
 
 impl Reader {
     pub async fn connect(access: &ConnectionSource, location: LedgerLocation) -> Result<Self, BackendError> {
-        internal::Reader::connect(access, location).await.map(Self).map_err(BackendError::from_internal)
+        internal::LedgerReader::connect(access, location).await.map(Self).map_err(BackendError::from_internal)
     }
 
     pub async fn counts(&self, patience: Duration) -> Result<Counts, BackendError> {

@@ -35,7 +35,7 @@ impl FencingState {
 
 /// The result for one boundary.
 #[derive(Debug)]
-pub struct BoundaryFencing {
+pub struct BoundaryOutcome {
     pub name: String,
     /// `None` if the boundary does not exist.
     pub type_: Option<BoundaryType>,
@@ -47,7 +47,7 @@ pub struct BoundaryFencing {
 
 /// The results for all boundaries of a lock.
 pub struct FencingReport {
-    pub boundaries: Vec<BoundaryFencing>,
+    pub boundaries: Vec<BoundaryOutcome>,
 }
 
 impl FencingReport {
@@ -71,7 +71,7 @@ pub async fn verify(handle: &LockHandle, lock: &FencedLock, epoch: Epoch) -> Res
     })
 }
 
-fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) -> BoundaryFencing {
+fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) -> BoundaryOutcome {
     let result = boundary_result(examined);
     let boundary = examined.found.as_ref();
     let fence = boundary.and_then(|boundary| Some(boundary.status.as_ref()?.fence.as_ref()?.epoch));
@@ -98,7 +98,7 @@ fn evaluate(examined: &ExaminedBoundary, lock: &FencedLockSpec, epoch: Epoch) ->
         FencingState::Proven
     };
     let must_refuse = can_refuse && !observes && !is_conditional;
-    BoundaryFencing { name: result.name, type_: result.type_, fence, state, must_refuse }
+    BoundaryOutcome { name: result.name, type_: result.type_, fence, state, must_refuse }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use fencedlock_catalog::{
 };
 use fencedlock_core::util::text::shell_quoted;
 
-use super::source::{LockSite, Stores};
+use super::source::{LockSite, StoreClients};
 
 /// Why `init` cannot give this lock epochs from the database, with the next step.
 pub fn obstacle(site: &LockSite) -> Option<&'static str> {
@@ -40,7 +40,7 @@ pub fn init_command(site: &LockSite, workload: Option<&ObjectId>) -> Option<Stri
 }
 
 /// The finding for an undeclared site, with the command at its end.
-pub(crate) fn finding_with_command(site: &LockSite, stores: Stores) -> AuditFinding {
+pub(crate) fn finding_with_command(site: &LockSite, stores: StoreClients) -> AuditFinding {
     let mut finding = site.finding(stores);
     if let Some(command) = init_command(site, None) {
         finding.message = format!("{}. To generate the files that fence it, run: {command}", finding.message);

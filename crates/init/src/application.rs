@@ -12,10 +12,10 @@ use super::{
     database::{self, Boundary},
     error::{Flag, InitError},
     exceptions,
-    facts::Facts,
+    facts::WorkloadFacts,
     framework::Framework,
-    lock::Lock,
-    output::Output,
+    lock::PlannedLock,
+    output::GeneratedFiles,
     rbac, schedule,
     source::SourceLock,
     tables::{Proposal, propose_for_application},
@@ -25,14 +25,14 @@ use super::{
 const MAX_LISTED: usize = 8;
 
 pub(crate) fn plan(
-    facts: &Facts,
+    facts: &WorkloadFacts,
     source: &SourceLock,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
-) -> Result<Output, InitError> {
-    let lock = Lock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
-    let Lock { namespace, name, .. } = lock;
-    let mut output = Output::default();
+) -> Result<GeneratedFiles, InitError> {
+    let lock = PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
+    let PlannedLock { namespace, name, .. } = lock;
+    let mut output = GeneratedFiles::default();
     output.notes.extend(source.declared_by.iter().map(|other| {
         format!("{other} in the project's files already declares this lock: replace it with the new one.")
     }));
@@ -139,9 +139,9 @@ fn reason_to_observe(
 fn add_changes(
     source: &SourceLock,
     framework: Option<Framework>,
-    lock: &Lock<'_>,
+    lock: &PlannedLock<'_>,
     database: DatabaseType,
-    output: &mut Output,
+    output: &mut GeneratedFiles,
 ) {
     let Some(framework) = framework else {
         output.notes.push(format!(

@@ -8,9 +8,9 @@ use super::{
     choices::Choices,
     database::{self, Boundary},
     error::InitError,
-    facts::Facts,
-    lock::{Lock, add_apply_step},
-    output::Output,
+    facts::WorkloadFacts,
+    lock::{PlannedLock, add_apply_step},
+    output::GeneratedFiles,
     patch, rbac, schedule,
     tables::propose,
 };
@@ -19,10 +19,10 @@ const PATCH: &str = "workload-patch.yaml";
 const UNDO_PATCH: &str = "undo-patch.yaml";
 
 pub(crate) fn plan(
-    facts: &Facts,
+    facts: &WorkloadFacts,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
-) -> Result<Output, InitError> {
+) -> Result<GeneratedFiles, InitError> {
     let id = &facts.id;
     let existing = existing_lock(facts, choices)?;
     let needs_patch = existing.is_none();
@@ -32,11 +32,11 @@ pub(crate) fn plan(
              takes a lock, pass --source FILE:LINE, which fencedlock audit prints. To let only one pod work at a time, pass --wrap"
         )));
     }
-    let lock = Lock::new(choices, &id.namespace, existing.unwrap_or(&id.name), None)?;
+    let lock = PlannedLock::new(choices, &id.namespace, existing.unwrap_or(&id.name), None)?;
     // The suffix avoids a clash with the workload's existing RBAC objects and Secrets, which often have the
     // lock's name.
     let own_name = format!("{}-fencedlock", lock.name);
-    let mut output = Output::default();
+    let mut output = GeneratedFiles::default();
 
     let needs_account = needs_patch && facts.summary.service_account == "default";
     let new_account = needs_account.then_some(own_name.as_str());
@@ -111,7 +111,7 @@ pub(crate) fn plan(
 }
 
 /// The name of the lock under which the workload already runs.
-fn existing_lock<'a>(facts: &'a Facts, choices: &'a Choices) -> Result<Option<&'a str>, InitError> {
+fn existing_lock<'a>(facts: &'a WorkloadFacts, choices: &'a Choices) -> Result<Option<&'a str>, InitError> {
     let runs = &facts.summary.run_locks;
     if runs.is_empty() {
         return Ok(None);
@@ -128,7 +128,7 @@ fn existing_lock<'a>(facts: &'a Facts, choices: &'a Choices) -> Result<Option<&'
     })
 }
 
-fn has_several_pods(facts: &Facts) -> bool {
+fn has_several_pods(facts: &WorkloadFacts) -> bool {
     let counts = ["/spec/replicas", "/spec/parallelism", "/spec/jobTemplate/spec/parallelism"];
     facts.is_autoscaled
         || &*facts.id.kind == "DaemonSet"
@@ -137,7 +137,7 @@ fn has_several_pods(facts: &Facts) -> bool {
             .any(|pointer| facts.workload.pointer(pointer).and_then(serde_json::Value::as_i64) > Some(1))
 }
 
-fn add_patch_step(facts: &Facts, choices: &Choices, output: &mut Output) {
+fn add_patch_step(facts: &WorkloadFacts, choices: &Choices, output: &mut GeneratedFiles) {
     let id = &facts.id;
     let kubectl = choices.kubectl();
     let patch = format!("--type json --patch-file {PATCH}");

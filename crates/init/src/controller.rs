@@ -9,19 +9,19 @@ use fencedlock_core::util::text::yaml_quoted;
 use super::{
     choices::Choices,
     error::InitError,
-    facts::Facts,
-    lock::{DELETION_POLICY, Lock, add_apply_step, deletion_policy_note},
-    output::Output,
+    facts::WorkloadFacts,
+    lock::{DELETION_POLICY, PlannedLock, add_apply_step, deletion_policy_note},
+    output::GeneratedFiles,
 };
 
 const VALUES: &str = "helm-values.yaml";
 
 pub(crate) fn plan(
-    facts: &Facts,
+    facts: &WorkloadFacts,
     choices: &Choices,
     namespace: &str,
     lease: &str,
-) -> Result<Output, InitError> {
+) -> Result<GeneratedFiles, InitError> {
     let id = &facts.id;
     if !choices.tables.is_empty() || choices.writer_role.is_some() {
         return Err(InitError::Invalid(format!(
@@ -29,8 +29,8 @@ pub(crate) fn plan(
              --table and --writer-role, or pass --wrap"
         )));
     }
-    let lock = Lock::new(choices, namespace, lease, Some(lease))?;
-    let mut output = Output::default();
+    let lock = PlannedLock::new(choices, namespace, lease, Some(lease))?;
+    let mut output = GeneratedFiles::default();
     output.notes.push(format!("{id} elects a leader on Lease {namespace}/{lease}, so it needs no change."));
     if !lock.is_critical() || choices.no_boundary {
         lock.declare(facts, &[], &mut output)?;

@@ -21,8 +21,8 @@ use super::{
     dialect::Dialect,
     error::InitError,
     grants,
-    lock::{DELETION_POLICY, Lock, deletion_policy_note},
-    output::Output,
+    lock::{DELETION_POLICY, PlannedLock, deletion_policy_note},
+    output::GeneratedFiles,
     tables::{Proposal, WILDCARD},
 };
 
@@ -45,11 +45,11 @@ pub(crate) struct Boundary<'a> {
 
 /// Adds the files, notes and first step to `output`. Returns the lines that follow the lock's coordinator.
 pub(crate) fn plan(
-    lock: &Lock<'_>,
+    lock: &PlannedLock<'_>,
     boundary: &Boundary<'_>,
     catalogue: Option<&Catalogue>,
     choices: &Choices,
-    output: &mut Output,
+    output: &mut GeneratedFiles,
 ) -> Result<Vec<String>, InitError> {
     let Boundary { name: boundary, secret, mode, claim_interval, proposal } = *boundary;
     let role = &choices.operator_role;
@@ -183,7 +183,7 @@ fn one_role_note(writer: &str, choices: &Choices) -> String {
 
 /// The output of `fencedlock guard print` for the generated boundary.
 fn setup_script(
-    lock: &Lock<'_>,
+    lock: &PlannedLock<'_>,
     boundary: &str,
     document: &str,
     operator: &str,

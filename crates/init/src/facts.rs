@@ -24,7 +24,7 @@ pub struct Objects {
 }
 
 #[derive(Debug)]
-pub struct Facts {
+pub struct WorkloadFacts {
     pub id: ObjectId,
     pub workload: Value,
     /// The JSON pointer to the workload's pod spec.
@@ -46,7 +46,7 @@ pub struct Facts {
     pub source: Option<SourceLock>,
 }
 
-impl Facts {
+impl WorkloadFacts {
     /// `namespace` applies to objects without one. With `is_explicit`, the workload must be in it.
     pub fn new(
         reference: &WorkloadRef,

@@ -18,7 +18,7 @@ pub(super) enum Framework {
 
 /// The changes to an application's code.
 #[derive(Debug, Default)]
-pub struct Changes {
+pub struct CodeChanges {
     /// Each line, after the place where it goes.
     pub lines: Vec<(String, String)>,
     /// The meaning of each placeholder in the lines.
@@ -73,7 +73,7 @@ impl Framework {
     }
 
     /// `lock` is the FencedLock's `NAMESPACE/NAME`.
-    pub(super) fn changes(self, source: &SourceLock, database: DatabaseType, lock: &str) -> Changes {
+    pub(super) fn changes(self, source: &SourceLock, database: DatabaseType, lock: &str) -> CodeChanges {
         let (lines, lock_object) = match self {
             Self::Django | Self::SqlAlchemy | Self::Python => (
                 python_lines(self, database),
@@ -145,7 +145,7 @@ impl Framework {
             };
             (place, line.replace("@lock@", lock).replace("@version@", env!("CARGO_PKG_VERSION")))
         };
-        Changes {
+        CodeChanges {
             placeholders: used.map(|(word, meaning)| format!("{word} is {meaning}.")).collect(),
             lines: lines.iter().map(fill).collect(),
         }

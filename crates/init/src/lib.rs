@@ -36,5 +36,5 @@ mod tests;
 
 pub use choices::{Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class};
 pub use error::InitError;
-pub use facts::Facts;
+pub use facts::WorkloadFacts;
 pub use plan::plan;

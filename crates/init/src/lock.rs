@@ -20,8 +20,8 @@ use fencedlock_rules::schema;
 use super::{
     choices::Choices,
     error::{Flag, InitError},
-    facts::Facts,
-    output::Output,
+    facts::WorkloadFacts,
+    output::GeneratedFiles,
     source::SourceLock,
 };
 
@@ -45,7 +45,7 @@ pub(super) fn deletion_policy_note(when_open: &str, when_unset: &str) -> String 
 }
 
 /// The lock to declare.
-pub(crate) struct Lock<'a> {
+pub(crate) struct PlannedLock<'a> {
     pub namespace: &'a str,
     pub name: &'a str,
     pub lease: &'a str,
@@ -55,7 +55,7 @@ pub(crate) struct Lock<'a> {
     purpose: Option<&'a str>,
 }
 
-impl<'a> Lock<'a> {
+impl<'a> PlannedLock<'a> {
     /// Asks for the class and purpose. `--lock` replaces `default_name`; the Lease defaults to the lock's name.
     pub(crate) fn new(
         choices: &'a Choices,
@@ -96,9 +96,9 @@ impl<'a> Lock<'a> {
     /// Adds the manifest. `boundaries` are the lines that follow the name of the Lease, or the token.
     pub(super) fn declare(
         &self,
-        facts: &Facts,
+        facts: &WorkloadFacts,
         boundaries: &[String],
-        output: &mut Output,
+        output: &mut GeneratedFiles,
     ) -> Result<(), InitError> {
         let workload = format!("{}/{}/{}", facts.id.namespace, facts.id.kind, facts.id.name);
         let head = LockHead {
@@ -119,7 +119,7 @@ impl<'a> Lock<'a> {
     }
 
     /// Fails if the API server would reject a document, or if it would replace an existing declaration.
-    fn check(&self, document: &str, facts: &Facts) -> Result<(), InitError> {
+    fn check(&self, document: &str, facts: &WorkloadFacts) -> Result<(), InitError> {
         let value = parse_value(document).unwrap_or_default();
         let id = object_id(&value, &"".into());
         if let Some(error) = schema::check(&id.kind, &value).first() {
@@ -153,7 +153,7 @@ impl<'a> Lock<'a> {
         boundary: &str,
         trial: &str,
         choices: &Choices,
-        output: &mut Output,
+        output: &mut GeneratedFiles,
     ) {
         let namespace = self.namespace;
         output.step(format!("{trial}, and read the line \"Enforce:\"."), self.status_command(choices));
@@ -180,7 +180,7 @@ fn with_external_coordinator(head: &LockHead<'_>, source: &SourceLock) -> String
     )
 }
 
-pub(super) fn add_apply_step(choices: &Choices, output: &mut Output) {
+pub(super) fn add_apply_step(choices: &Choices, output: &mut GeneratedFiles) {
     output.step(
         "Apply the manifests. They refuse no write.",
         format!("{} apply --filename manifests", choices.kubectl()),

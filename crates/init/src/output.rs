@@ -9,24 +9,24 @@ use std::{
 
 use fencedlock_core::util::text::printable;
 
-use super::{error::InitError, framework::Changes};
+use super::{error::InitError, framework::CodeChanges};
 
 const README: &str = "README.md";
 
 #[derive(Debug, Default)]
-pub struct Output {
+pub struct GeneratedFiles {
     /// The relative path and the content of each file.
     pub files: Vec<(&'static str, String)>,
     /// What was decided for the user, or needs attention.
     pub notes: Vec<String>,
     /// What `roles.sql` grants.
     pub(super) grants: Vec<String>,
-    pub changes: Changes,
+    pub changes: CodeChanges,
     /// Each step's description and shell command.
     pub(super) steps: Vec<(String, String)>,
 }
 
-impl Output {
+impl GeneratedFiles {
     pub fn step(&mut self, description: impl Into<String>, command: String) {
         self.steps.push((description.into(), command));
     }

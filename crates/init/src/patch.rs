@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::{
     choices::Choices,
     error::{Flag, InitError},
-    facts::Facts,
+    facts::WorkloadFacts,
 };
 
 /// The name of the volume and of the init container.
@@ -21,7 +21,7 @@ const DIRECTORY: &str = "/opt/fencedlock";
 
 /// The operations on one pod spec, and those that undo them. Paths are relative to the pod spec.
 pub(super) struct Patch<'a> {
-    facts: &'a Facts,
+    facts: &'a WorkloadFacts,
     pub(super) text: String,
     pub(super) undo: String,
 }
@@ -76,7 +76,7 @@ fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
 
 /// `new_account` replaces the pod's ServiceAccount. Adds the patch's side effects to `notes`.
 pub(super) fn render<'a>(
-    facts: &'a Facts,
+    facts: &'a WorkloadFacts,
     choices: &Choices,
     lock: &str,
     new_account: Option<&str>,
@@ -198,7 +198,12 @@ fn init_container(pod: &Value, worker: &Value, image: &str) -> Value {
     })
 }
 
-fn side_effects(facts: &Facts, container: &Value, image: &str, new_account: Option<&str>) -> Vec<String> {
+fn side_effects(
+    facts: &WorkloadFacts,
+    container: &Value,
+    image: &str,
+    new_account: Option<&str>,
+) -> Vec<String> {
     let mut notes = vec![format!(
         "Container {} will run under fencedlock run. Its pod must be able to pull {image}.",
         container["name"]

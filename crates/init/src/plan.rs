@@ -7,12 +7,16 @@ use super::{
     choices::Choices,
     command, controller,
     error::{Flag, InitError},
-    facts::Facts,
-    output::Output,
+    facts::WorkloadFacts,
+    output::GeneratedFiles,
 };
 
 /// Returns the files to write, or the next question.
-pub fn plan(facts: &Facts, catalogue: Option<&Catalogue>, choices: &Choices) -> Result<Output, InitError> {
+pub fn plan(
+    facts: &WorkloadFacts,
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Result<GeneratedFiles, InitError> {
     let mut output = if let Some(source) = &facts.source {
         application::plan(facts, source, catalogue, choices)?
     } else if let Some((namespace, lease)) = election(facts, choices)? {
@@ -25,7 +29,10 @@ pub fn plan(facts: &Facts, catalogue: Option<&Catalogue>, choices: &Choices) -> 
 }
 
 /// The namespace and name of the Lease on which the workload elects a leader.
-fn election<'a>(facts: &'a Facts, choices: &'a Choices) -> Result<Option<(&'a str, &'a str)>, InitError> {
+fn election<'a>(
+    facts: &'a WorkloadFacts,
+    choices: &'a Choices,
+) -> Result<Option<(&'a str, &'a str)>, InitError> {
     if let Some(lease) = &choices.lease {
         return Ok(Some((lease.namespace.as_deref().unwrap_or(&facts.id.namespace), &lease.name)));
     }

@@ -1,10 +1,10 @@
 //! Renders the RBAC for a worker, and for the operator's access to a Secret. All names are valid DNS names.
 
-use super::{choices::NamespacedName, lock::Lock};
+use super::{choices::NamespacedName, lock::PlannedLock};
 
 /// The permissions of examples/clients/rbac.yaml. With `creates_account`, also the ServiceAccount.
-pub(super) fn worker(lock: &Lock<'_>, name: &str, account: &str, creates_account: bool) -> String {
-    let Lock { namespace, name: lock, lease, .. } = *lock;
+pub(super) fn worker(lock: &PlannedLock<'_>, name: &str, account: &str, creates_account: bool) -> String {
+    let PlannedLock { namespace, name: lock, lease, .. } = *lock;
     let rules = format!(
         "# RBAC cannot limit create to a name.\n\
          - {{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}}\n\
@@ -20,7 +20,12 @@ pub(super) fn worker(lock: &Lock<'_>, name: &str, account: &str, creates_account
     text + &role_and_binding(namespace, name, &rules, [namespace, account])
 }
 
-pub(super) fn secret_reader(lock: &Lock<'_>, name: &str, secret: &str, operator: &NamespacedName) -> String {
+pub(super) fn secret_reader(
+    lock: &PlannedLock<'_>,
+    name: &str,
+    secret: &str,
+    operator: &NamespacedName,
+) -> String {
     let rules =
         format!("- {{apiGroups: [\"\"], resources: [secrets], resourceNames: [{secret:?}], verbs: [get]}}");
     let subject = [operator.operator_namespace(), &operator.name];

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::{
     choices::{Choices, DatabaseType},
     error::{Flag, InitError},
-    facts::{Facts, Objects},
-    output::Output,
+    facts::{Objects, WorkloadFacts},
+    output::GeneratedFiles,
     plan::plan,
     tables::propose,
 };
@@ -56,18 +56,18 @@ fn critical() -> Choices {
 }
 
 /// A Deployment named `app`, beside other objects.
-fn deployment(replicas: u32, containers: &Value, others: &[Value]) -> Facts {
+fn deployment(replicas: u32, containers: &Value, others: &[Value]) -> WorkloadFacts {
     let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"},
         "spec": {"replicas": replicas, "template": {"spec": {"serviceAccountName": "app", "containers": containers}}}});
     let objects = Objects { values: [&[workload], others].concat(), unread: Vec::new() };
-    Facts::new(&"deploy/app".parse().unwrap(), "shop", false, objects).unwrap()
+    WorkloadFacts::new(&"deploy/app".parse().unwrap(), "shop", false, objects).unwrap()
 }
 
 fn running(command: &[&str]) -> Value {
     json!([{"name": "app", "image": "app", "command": command}])
 }
 
-fn file<'a>(output: &'a Output, name: &str) -> Option<&'a str> {
+fn file<'a>(output: &'a GeneratedFiles, name: &str) -> Option<&'a str> {
     output.files.iter().find(|(path, _)| *path == name).map(|(_, text)| text.as_str())
 }
 
@@ -156,7 +156,8 @@ fn each_kind_of_workload_is_patched() {
         let workload = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "app"},
             "spec": {"template": {"spec": {"containers": running(&["app"])}}}});
         let objects = Objects { values: vec![workload], unread: Vec::new() };
-        let facts = Facts::new(&format!("{kind}/app").parse().unwrap(), "shop", false, objects).unwrap();
+        let facts =
+            WorkloadFacts::new(&format!("{kind}/app").parse().unwrap(), "shop", false, objects).unwrap();
         let choices = Choices { no_boundary: true, ..critical() };
         assert_eq!(plan(&facts, None, &choices).is_err(), kind == "DaemonSet");
         let output = plan(&facts, None, &Choices { wrap: true, ..choices }).unwrap();
@@ -178,7 +179,7 @@ fn a_running_cronjob_on_shared_tables_expects_claims() {
                 "spec": {"schedule": "0 3 * * *", "suspend": is_suspended,
                     "jobTemplate": {"spec": {"template": {"spec": {"containers": running(&["app"])}}}}}});
             let objects = Objects { values: vec![workload], unread: Vec::new() };
-            let facts = Facts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects).unwrap();
+            let facts = WorkloadFacts::new(&"cronjob/app".parse().unwrap(), "shop", false, objects).unwrap();
             let choices = Choices {
                 database_type,
                 tables: vec!["shop.orders".to_owned()],

@@ -6,7 +6,7 @@ use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, WriteBoundary, kind
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency, access::Logins, blocked,
+    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency, access::LoginCache, blocked,
     limiter::ConnectionLimiter, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
@@ -19,7 +19,7 @@ use super::{
     guard::{
         activate, blockers,
         context::{self, Context},
-        install::{self, Scope},
+        install::{self, InstallScope},
         installed::GuardRow,
         opening,
         template::{SCHEMA, Template, Version},
@@ -79,7 +79,7 @@ impl MySql {
             additions: BoundarySpecAdditions::default(),
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
-            shared: context::SharedState::default(),
+            shared: context::BoundaryState::default(),
             server: Arc::default(),
         };
         Some(Self {
@@ -107,7 +107,7 @@ impl MySql {
 
     /// Remembers the login, so that the guard can be opened after its Secret was deleted.
     #[must_use]
-    pub(crate) fn with_logins(mut self, logins: &Logins) -> Self {
+    pub(crate) fn with_logins(mut self, logins: &LoginCache) -> Self {
         self.context.access = self.context.access.with_logins(logins);
         self
     }
@@ -192,7 +192,7 @@ impl MySql {
             }
         };
         let session = &mut session;
-        let outcome = install::install(context, session, Scope::Activation, Some(owner)).await?;
+        let outcome = install::install(context, session, InstallScope::Activation, Some(owner)).await?;
         let outcome = outcome.unwrap_or_else(|| Activation::Blocked("the installation".to_owned()));
         // An earlier attempt may have stopped here, so an unchanged fence takes these steps too.
         if matches!(outcome, Activation::Activated | Activation::Unchanged) {

@@ -15,11 +15,11 @@ use fencedlock_store::{
 use tokio::time::Instant;
 
 use super::{
-    audit::{bypass::Audit, server::server_bypasses},
+    audit::{bypass::CatalogueFacts, server::server_bypasses},
     connection::{
         error::{Error, Result},
         own_grants::OwnGrants,
-        privileges::{Object, Privileges},
+        privileges::{PrivilegeTarget, Privileges},
         quote::QualifiedName,
         server::Server,
         session::Session,
@@ -29,7 +29,7 @@ use super::{
         context::Context,
         ddl::Definer,
         definer::{DefinerPlan, Definers},
-        install::{self, Scope},
+        install::{self, InstallScope},
         installed::{self, Installed, Table},
         keys, observed, opening, routines, side_effects,
         template::{ROLE, SCHEMA, Version},
@@ -104,7 +104,7 @@ impl Examiner<'_> {
             Err(error) => {
                 // No fault may keep a switch to Observe from replacing the triggers that refuse writes.
                 if template.mode == GuardMode::Observe && self.installed.has_guard() {
-                    install::install(self.context, &mut self.session, Scope::Activation, None).await?;
+                    install::install(self.context, &mut self.session, InstallScope::Activation, None).await?;
                 }
                 return Err(error);
             }
@@ -192,7 +192,7 @@ impl Examiner<'_> {
         let privileges = Privileges::read(session).await?;
         // The guard's role is not active while the operator reads the catalogue.
         let is_hidden = |table: &&Table| {
-            let holders = privileges.find(&session.login, Object::Table(&table.name), &["TRIGGER"]);
+            let holders = privileges.find(&session.login, PrivilegeTarget::Table(&table.name), &["TRIGGER"]);
             holders.iter().all(|(holder, _)| *holder == ROLE)
         };
         if let Some(Table { name, .. }) = self.installed.tables.iter().find(is_hidden) {
@@ -207,7 +207,7 @@ impl Examiner<'_> {
             ));
         }
         check_users(self.context, &privileges, &session.login)?;
-        let audit = Audit::read(session, spec, &self.installed, &privileges).await?;
+        let audit = CatalogueFacts::read(session, spec, &self.installed, &privileges).await?;
         let findings = audit.evaluate();
         poll::record_findings(self.context, &findings);
         let unlisted = findings.logins.problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
@@ -307,7 +307,8 @@ impl Examiner<'_> {
         let (context, session) = (self.context, &mut self.session);
         let template = &context.template;
         let owner = self.request.owner.as_ref().filter(|_| !template.has_keys);
-        let mut result = install::install(context, session, Scope::Everything(plan), owner).await.map(drop);
+        let mut result =
+            install::install(context, session, InstallScope::Everything(plan), owner).await.map(drop);
         let must_be_closed = template.mode == GuardMode::Enforce;
         if result.is_ok()
             && self.installed.is_open
@@ -404,7 +405,7 @@ fn check_users(context: &Context, privileges: &Privileges, operator: &str) -> Re
             (Some(SetupFault::RoleMissing), "does not exist: give the user name without a host")
         } else if context.template.has_keys
             && field == "writerUsers"
-            && !privileges.has_any(user, Object::Routine(&procedure), &["EXECUTE"])
+            && !privileges.has_any(user, PrivilegeTarget::Routine(&procedure), &["EXECUTE"])
         {
             (
                 Some(SetupFault::PrivilegeMissing),

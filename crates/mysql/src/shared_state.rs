@@ -9,7 +9,7 @@ use super::{audit::coverage::Inventories, guard::context, monitor::poll::Poller}
 #[derive(Clone, Default)]
 pub struct SharedState {
     /// What single operations need.
-    pub operations: context::SharedState,
+    pub operations: context::BoundaryState,
     pub(super) pollers: Arc<PerConnector<Poller>>,
     pub(super) inventories: Arc<PerConnector<Inventories>>,
 }

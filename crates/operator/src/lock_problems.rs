@@ -11,7 +11,7 @@ use prometheus_client::{
 };
 
 use super::{
-    objects::{key::Key, protection::Problem},
+    objects::{key::ObjectKey, protection::ProblemLabel},
     shards::Shards,
 };
 
@@ -36,8 +36,8 @@ impl Collector for ProblemCollector {
         let help =
             "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
         let mut metric = encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
-        for (problem, lock, count) in series(Problem::ALL.map(locks_with), self.limit) {
-            let (namespace, name) = lock.as_ref().map(Key::parts).unwrap_or_default();
+        for (problem, lock, count) in series(ProblemLabel::ALL.map(locks_with), self.limit) {
+            let (namespace, name) = lock.as_ref().map(ObjectKey::parts).unwrap_or_default();
             let problem = format!("{problem:?}");
             // Prometheus gives the label `namespace` to the operator's own pod.
             let labels = [("problem", problem.as_str()), ("lock_namespace", namespace), ("lock", name)];
@@ -50,9 +50,9 @@ impl Collector for ProblemCollector {
 
 /// Names the first `limit` locks, in a stable order, and counts the others for each problem.
 fn series(
-    problems: impl IntoIterator<Item = (Problem, Vec<Key>)>,
+    problems: impl IntoIterator<Item = (ProblemLabel, Vec<ObjectKey>)>,
     mut limit: usize,
-) -> Vec<(Problem, Option<Key>, usize)> {
+) -> Vec<(ProblemLabel, Option<ObjectKey>, usize)> {
     let mut series = Vec::new();
     for (problem, mut locks) in problems {
         locks.sort_unstable();
@@ -66,11 +66,11 @@ fn series(
 
 #[cfg(test)]
 mod tests {
-    use super::{Problem::*, *};
+    use super::{ProblemLabel::*, *};
 
     #[test]
     fn the_limit_keeps_urgent_names_and_loses_no_problem() {
-        let key = |name| Key::new("n", name);
+        let key = |name| ObjectKey::new("n", name);
         let problems =
             || [(ProtectionLost, vec![key("c")]), (Unprotected, vec![key("c"), key("a"), key("b")])];
         assert_eq!(

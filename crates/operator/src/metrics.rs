@@ -14,7 +14,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::{error::Error, objects::key::Key};
+use super::{error::Error, objects::key::ObjectKey};
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
@@ -161,7 +161,7 @@ impl Metrics {
         );
     }
 
-    pub(super) fn reconcile_started(&self, kind: ReconcileKind, key: &Key) {
+    pub(super) fn reconcile_started(&self, kind: ReconcileKind, key: &ObjectKey) {
         self.reconciles.get_or_create(&[kind.label()]).inc();
         if let (ReconcileKind::Lock, Some(per_lock)) = (kind, &self.per_lock) {
             *per_lock.lock().entry(key.to_string()).or_default() += 1;

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::objects::key::Key;
+use super::objects::key::ObjectKey;
 
 /// The time for which a due object must have waited to count as a backlog.
 const BACKLOG_AGE: Duration = Duration::from_millis(100);
@@ -38,16 +38,16 @@ struct QueueState {
 #[derive(Debug, Default)]
 struct Schedule {
     /// The waiting objects, ordered by due time.
-    order: BTreeSet<(Instant, Key)>,
+    order: BTreeSet<(Instant, ObjectKey)>,
     /// The due time of each waiting object.
-    waiting: HashMap<Key, Instant>,
+    waiting: HashMap<ObjectKey, Instant>,
     /// The objects being reconciled, with the next due time of those that were queued again meanwhile.
-    running: HashMap<Key, Option<Instant>>,
+    running: HashMap<ObjectKey, Option<Instant>>,
 }
 
 impl Schedule {
     /// Schedules an object. If it is already scheduled, the earlier time wins.
-    fn insert(&mut self, key: &Key, at: Instant) {
+    fn insert(&mut self, key: &ObjectKey, at: Instant) {
         if let Some(again) = self.running.get_mut(key) {
             *again = Some(again.map_or(at, |scheduled| scheduled.min(at)));
             return;
@@ -64,7 +64,7 @@ impl Schedule {
     }
 
     /// Takes the next due object. If none is due, the error holds the next due time, if any.
-    fn pop_due(&mut self, now: Instant) -> Result<Key, Option<Instant>> {
+    fn pop_due(&mut self, now: Instant) -> Result<ObjectKey, Option<Instant>> {
         match self.order.first() {
             Some((at, _)) if *at > now => return Err(Some(*at)),
             None => return Err(None),
@@ -80,7 +80,7 @@ impl Schedule {
         Ok(key)
     }
 
-    fn finish(&mut self, key: &Key, next: Option<Instant>) {
+    fn finish(&mut self, key: &ObjectKey, next: Option<Instant>) {
         let woken = self.running.remove(key).flatten();
         if let Some(at) = [woken, next].into_iter().flatten().min() {
             self.insert(key, at);
@@ -90,12 +90,12 @@ impl Schedule {
 
 impl Queue {
     /// Queues an object to be reconciled as soon as possible.
-    pub(super) fn push(&self, key: &Key) {
+    pub(super) fn push(&self, key: &ObjectKey) {
         self.push_all([key]);
     }
 
     /// Queues an object ahead of those that are already due.
-    pub(super) fn push_first(&self, key: &Key) {
+    pub(super) fn push_first(&self, key: &ObjectKey) {
         let mut schedule = self.0.schedule.lock();
         let first = schedule.order.first().map_or_else(Instant::now, |(at, _)| Instant::now().min(*at));
         schedule.insert(key, first.checked_sub(Duration::from_nanos(1)).unwrap_or(first));
@@ -108,7 +108,7 @@ impl Queue {
     }
 
     /// Queues an object to be reconciled after a delay, unless it is due earlier.
-    pub(super) fn push_after(&self, key: &Key, delay: Duration) {
+    pub(super) fn push_after(&self, key: &ObjectKey, delay: Duration) {
         self.0.schedule.lock().insert(key, Instant::now() + delay);
         self.0.changed.notify_one();
     }
@@ -128,7 +128,7 @@ impl Queue {
     }
 
     /// Queues several objects.
-    pub(super) fn push_all<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) {
+    pub(super) fn push_all<'a>(&self, keys: impl IntoIterator<Item = &'a ObjectKey>) {
         let now = Instant::now();
         let mut schedule = self.0.schedule.lock();
         let mut is_new = false;
@@ -149,7 +149,7 @@ impl Queue {
         &self,
         concurrency: usize,
         stop: &CancellationToken,
-        reconcile: impl Fn(Key) -> F,
+        reconcile: impl Fn(ObjectKey) -> F,
     ) where
         F: Future<Output = RequeueAfter>,
     {
@@ -190,7 +190,7 @@ impl Queue {
         }
     }
 
-    fn finish(&self, (key, next): (Key, RequeueAfter)) {
+    fn finish(&self, (key, next): (ObjectKey, RequeueAfter)) {
         self.0.schedule.lock().finish(&key, next.and_then(|wait| Instant::now().checked_add(wait)));
     }
 }
@@ -201,8 +201,8 @@ mod tests {
 
     use super::*;
 
-    fn key(name: &str) -> Key {
-        Key::new("n", name)
+    fn key(name: &str) -> ObjectKey {
+        ObjectKey::new("n", name)
     }
 
     /// Runs the queue for `count` reconciles, each of which lasts `takes` and requeues after `again`.
@@ -219,7 +219,7 @@ mod tests {
         let running = Cell::new(0);
         let peak = Cell::new(0);
         queue
-            .run(concurrency, &stop, async |key: Key| {
+            .run(concurrency, &stop, async |key: ObjectKey| {
                 log.borrow_mut().push((key.name().to_owned(), began.elapsed()));
                 running.set(running.get() + 1);
                 peak.set(peak.get().max(running.get()));
@@ -269,7 +269,7 @@ mod tests {
     async fn an_idle_reconcile_leaves_its_place_to_another() {
         let (queue, stop) = (Queue::default(), CancellationToken::new());
         queue.push_all(&[key("a"), key("b")]);
-        let reconcile = async |key: Key| {
+        let reconcile = async |key: ObjectKey| {
             if key.name() == "a" {
                 queue.while_idle(stop.cancelled()).await;
             }

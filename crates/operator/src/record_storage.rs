@@ -12,7 +12,7 @@ use kube::{
 };
 use serde_json::json;
 
-use crate::state::guard_record::{Changes, GuardRecord};
+use crate::state::guard_record::{EntryChanges, GuardRecord};
 
 /// The size above which a ConfigMap takes no new entries. The API server's limit is 1 MiB.
 const MAX_BYTES: usize = 800 * 1024;
@@ -48,7 +48,7 @@ pub(crate) async fn synchronize(
 }
 
 /// Returns the patch of the data, and whether it omits entries for lack of room.
-fn plan(data: &BTreeMap<String, String>, changes: &Changes) -> (BTreeMap<String, Option<String>>, bool) {
+fn plan(data: &BTreeMap<String, String>, changes: &EntryChanges) -> (BTreeMap<String, Option<String>>, bool) {
     let mut size: usize = data.iter().map(|(key, value)| key.len() + value.len()).sum();
     let (mut patch, mut is_full) = (BTreeMap::new(), false);
     for (id, guard) in changes {
@@ -81,8 +81,10 @@ mod tests {
             serde_json::from_value(json!({"metadata": {"name": name, "namespace": "n"}, "spec": spec}))
                 .unwrap()
         });
-        let changes =
-            Changes::from([(EntryId::of(&old), None), (EntryId::of(&new), Some(RecordedGuard::of(&new)))]);
+        let changes = EntryChanges::from([
+            (EntryId::of(&old), None),
+            (EntryId::of(&new), Some(RecordedGuard::of(&new))),
+        ]);
         let data = |size: usize| BTreeMap::from([(EntryId::of(&old).key(), "x".repeat(size))]);
         let (patch, is_full) = plan(&data(1), &changes);
         assert_eq!((patch.len(), is_full), (2, false));

@@ -17,13 +17,13 @@ use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell, watch};
 
-pub(super) use super::objects::parsed::Parsed;
+pub(super) use super::objects::parsed::ParsedObject;
 use super::{
     error::{Error, run_isolated},
     metrics::{Metrics, ReconcileKind},
     objects::{
         fingerprint::fingerprint,
-        key::{Key, SpecVersion, key_of, spec_version},
+        key::{ObjectKey, SpecVersion, key_of, spec_version},
     },
     queue::{Queue, RequeueAfter},
     settings::Settings,
@@ -51,7 +51,7 @@ use super::{
 pub(super) type FenceRead = (Instant, Observation);
 
 /// The boundaries of a namespace, by their names.
-pub(super) type BoundaryList = Result<Arc<BTreeMap<String, Parsed<WriteBoundary>>>, Arc<kube::Error>>;
+pub(super) type BoundaryList = Result<Arc<BTreeMap<String, ParsedObject<WriteBoundary>>>, Arc<kube::Error>>;
 
 /// Identifies an activation job: the owner, and the boundary's uid and generation.
 pub(super) type ActivationId = (Owner, SpecVersion);
@@ -83,7 +83,7 @@ pub(super) struct Shard {
     pub(super) is_leader: watch::Receiver<bool>,
     /// Epochs that this process minted and that are not active yet, each with the start time of the reconcile
     /// that minted it.
-    minted: Mutex<HashMap<Key, (Epoch, Instant)>>,
+    minted: Mutex<HashMap<ObjectKey, (Epoch, Instant)>>,
 }
 
 /// What the watches and reads have shown.
@@ -106,9 +106,9 @@ pub(super) struct ShardCaches {
 /// The work that runs in the background, with its results.
 pub(super) struct ShardJobs {
     /// Activation jobs, by boundary.
-    pub(super) activations: BackgroundJobs<Key, ActivationId, Activation>,
+    pub(super) activations: BackgroundJobs<ObjectKey, ActivationId, Activation>,
     /// Fence reads, by boundary. Each is used to mint at most one epoch.
-    pub(super) fence_reads: BackgroundJobs<Key, SpecVersion, FenceRead>,
+    pub(super) fence_reads: BackgroundJobs<ObjectKey, SpecVersion, FenceRead>,
     /// The boundaries' examinations and proofs.
     pub(super) proofs: Arc<Proofs>,
     /// The workers' permissions, compared with the guarded targets.
@@ -207,7 +207,7 @@ impl Shard {
     }
 
     /// The first cached boundary of this type that refers to the lock.
-    pub(super) fn boundary_of_type(&self, lock: &Key, type_: BoundaryType) -> Option<Key> {
+    pub(super) fn boundary_of_type(&self, lock: &ObjectKey, type_: BoundaryType) -> Option<ObjectKey> {
         let mut members = self.caches.boundaries_by_lock.members(lock).into_iter();
         members.find(|key| self.caches.boundaries.matches(key, |summary| summary.type_ == Some(type_)))
     }
@@ -232,7 +232,7 @@ impl Shard {
     pub(super) async fn run_reconcile(
         &self,
         kind: ReconcileKind,
-        key: &Key,
+        key: &ObjectKey,
         reconcile: impl Future<Output = Result<RequeueAfter, Error>>,
     ) -> Result<RequeueAfter, Error> {
         self.metrics.reconcile_started(kind, key);
@@ -275,13 +275,13 @@ impl Shard {
 
     /// Subscribes a lock to its Lease, unless the lock was deleted. Requeues the other locks on the old and
     /// the new Lease, because the oldest among them may have changed.
-    pub(super) fn follow_lease(&self, lock: &Key, lease: Option<&Key>) {
+    pub(super) fn follow_lease(&self, lock: &ObjectKey, lease: Option<&ObjectKey>) {
         self.lock_queue
             .push_all(&self.caches.leases.follow(lock, lease.filter(|_| self.caches.locks.contains(lock))));
     }
 
     /// Drops all state of a deleted lock.
-    pub(super) fn forget_lock(&self, key: &Key) {
+    pub(super) fn forget_lock(&self, key: &ObjectKey) {
         self.caches.locks.remove(key);
         self.follow_lease(key, None);
         self.caches.pods.follow(key, None);
@@ -290,7 +290,7 @@ impl Shard {
     }
 
     /// Drops all state of a deleted boundary.
-    pub(super) fn forget_boundary(&self, key: &Key) {
+    pub(super) fn forget_boundary(&self, key: &ObjectKey) {
         self.caches.boundaries.remove(key);
         self.forget_evidence(key);
         self.caches.failovers.deleted(key);
@@ -299,7 +299,7 @@ impl Shard {
     }
 
     /// Drops what this process knows about a boundary's guard, and stops polling it.
-    pub(super) fn forget_evidence(&self, key: &Key) {
+    pub(super) fn forget_evidence(&self, key: &ObjectKey) {
         self.jobs.activations.forget(key);
         self.jobs.fence_reads.forget(key);
         self.jobs.proofs.forget(key);

@@ -33,9 +33,9 @@ use tokio::sync::watch::Sender;
 use super::{
     error::ApiRequest,
     objects::{
-        key::{Key, key_of},
+        key::{ObjectKey, key_of},
         lease::LeaseEvent,
-        parsed::Parsed,
+        parsed::ParsedObject,
         summary::NameBit,
     },
     reconcile::deletion,
@@ -175,7 +175,7 @@ pub(super) async fn lapses(shard: Arc<Shard>) {
 /// Watches FencedLocks: each change is reconciled.
 pub(super) async fn locks(shard: Arc<Shard>) {
     let events = || watch_stream::<FencedLock>(&shard);
-    let on_event = |event: Event<Parsed<FencedLock>>| match &event {
+    let on_event = |event: Event<ParsedObject<FencedLock>>| match &event {
         Event::Apply(lock) => {
             let key = cache_lock(&shard, lock, false);
             shard.lock_queue.push(&key);
@@ -196,7 +196,7 @@ pub(super) async fn locks(shard: Arc<Shard>) {
 }
 
 /// Caches a lock from the watch and subscribes it to its Lease.
-fn cache_lock(shard: &Shard, lock: &Parsed<FencedLock>, from_relist: bool) -> Key {
+fn cache_lock(shard: &Shard, lock: &ParsedObject<FencedLock>, from_relist: bool) -> ObjectKey {
     let key = shard.caches.locks.put(lock, from_relist);
     let lease = lock
         .object
@@ -209,7 +209,7 @@ fn cache_lock(shard: &Shard, lock: &Parsed<FencedLock>, from_relist: bool) -> Ke
     key
 }
 
-fn lock_deleted(shard: &Shard, key: &Key) {
+fn lock_deleted(shard: &Shard, key: &ObjectKey) {
     shard.forget_lock(key);
     shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(key));
 }
@@ -218,7 +218,7 @@ fn lock_deleted(shard: &Shard, key: &Key) {
 /// requeues the locks that list it.
 pub(super) async fn boundaries(shard: Arc<Shard>) {
     let events = || watch_stream::<WriteBoundary>(&shard);
-    let on_event = |event: Event<Parsed<WriteBoundary>>| match &event {
+    let on_event = |event: Event<ParsedObject<WriteBoundary>>| match &event {
         Event::Apply(boundary) => {
             let key = key_of(boundary);
             let is_known = boundary.lock().is_some_and(|lock| {
@@ -262,12 +262,16 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
 }
 
 /// Caches a boundary from the watch. Returns its previous lock if the reference changed.
-fn cache_boundary(shard: &Shard, boundary: &Parsed<WriteBoundary>, from_relist: bool) -> Option<Key> {
+fn cache_boundary(
+    shard: &Shard,
+    boundary: &ParsedObject<WriteBoundary>,
+    from_relist: bool,
+) -> Option<ObjectKey> {
     let key = shard.caches.boundaries.put(boundary, from_relist);
     shard.caches.boundaries_by_lock.put(&key, boundary.lock().map(|lock| key.sibling(lock)).as_ref())
 }
 
-fn boundary_deleted(shard: &Shard, key: &Key) {
+fn boundary_deleted(shard: &Shard, key: &ObjectKey) {
     shard.forget_boundary(key);
     if let Some(lock) = shard.caches.boundaries_by_lock.put(key, None) {
         shard.lock_queue.push(&lock);
@@ -276,7 +280,7 @@ fn boundary_deleted(shard: &Shard, key: &Key) {
 }
 
 /// Requeues the locks that may list a boundary of this name.
-fn requeue_locks_listing(shard: &Shard, boundary: &Key) {
+fn requeue_locks_listing(shard: &Shard, boundary: &ObjectKey) {
     let (namespace, name) = boundary.parts();
     let name = NameBit::new(name);
     shard.lock_queue.push_all(
@@ -284,7 +288,7 @@ fn requeue_locks_listing(shard: &Shard, boundary: &Key) {
     );
 }
 
-fn watch_stream<K>(shard: &Shard) -> impl Stream<Item = watcher::Result<Event<Parsed<K>>>> + use<K>
+fn watch_stream<K>(shard: &Shard) -> impl Stream<Item = watcher::Result<Event<ParsedObject<K>>>> + use<K>
 where
     K: HasAdditions
         + Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
@@ -294,7 +298,7 @@ where
         + Send
         + 'static,
 {
-    watcher(api::<Parsed<K>>(shard), config(shard)).default_backoff()
+    watcher(api::<ParsedObject<K>>(shard), config(shard)).default_backoff()
 }
 
 /// Watches the Leases of the scope. Renewals and Leases that no lock follows cause no reconcile.
@@ -359,7 +363,7 @@ fn follow<K, T>(
     followed: &Followed<T>,
     event: &Event<K>,
     state: impl Fn(&K) -> Option<T>,
-) -> Option<Key>
+) -> Option<ObjectKey>
 where
     K: ResourceExt,
     T: super::state::followed::Followable,

@@ -17,7 +17,7 @@ use kube::{Api, Client};
 use redis::Value;
 
 use super::{
-    audit::{acl::Command, append_only, bypass},
+    audit::{acl::ServerCommand, append_only, bypass},
     connection::{
         cluster,
         error::RedisFailure,
@@ -194,7 +194,7 @@ impl Redis {
         let key = self.server_key(primary, info.run_id());
         let read = async {
             let reply = session.query::<Vec<redis::Value>>(&args(["COMMAND"])).await?;
-            Ok::<_, RedisFailure>(Command::parse_all(&reply)?.into())
+            Ok::<_, RedisFailure>(ServerCommand::parse_all(&reply)?.into())
         };
         let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
         let users = bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use fencedlock_store::{recent::RecentReads, replication::ReplicationLog, weak_map::WeakMap};
 
 use super::{
-    audit::acl::Command,
+    audit::acl::ServerCommand,
     monitor::{basis::PolledBasis, shared_poll::SharedPoll},
 };
 
@@ -30,5 +30,5 @@ pub struct SharedState {
     pub(super) polls: WeakMap<ServerKey, SharedPoll>,
     /// The reply to `COMMAND` is large, and a changed user has all boundaries of a server examined at once. Parsing it
     /// for each of them would stall the operator.
-    pub(super) commands: RecentReads<ServerKey, Arc<[Command]>>,
+    pub(super) commands: RecentReads<ServerKey, Arc<[ServerCommand]>>,
 }

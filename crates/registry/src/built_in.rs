@@ -9,7 +9,7 @@ use fencedlock_kubernetes::objects;
 use fencedlock_rules::ledger::Counts;
 use fencedlock_store::{
     Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError,
-    access::{ConnectionSourceExt, Logins},
+    access::{ConnectionSourceExt, LoginCache},
 };
 use futures::{FutureExt, future};
 use kube::{Client, ResourceExt};
@@ -26,7 +26,7 @@ pub struct BuiltInBackends {
 impl BuiltInBackends {
     /// Creates backends that use this client to read Secrets and write fences to objects.
     pub fn new(client: Client) -> Self {
-        Self { context: StoreContext { client, logins: Logins::default() }, stores: Stores::new() }
+        Self { context: StoreContext { client, logins: LoginCache::default() }, stores: Stores::new() }
     }
 
     /// Sets the API servers, so that the guard of Kubernetes objects is probed at each of them.

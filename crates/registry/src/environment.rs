@@ -9,7 +9,7 @@ use fencedlock_client::{
 use fencedlock_core::{
     api::{
         BoundaryType, FencedLock, GuardMode,
-        kinds::{BoundaryTypeExt, Observation},
+        kinds::{BoundaryTypeExt, ObserveBehaviour},
     },
     epoch::{Epoch, Holder, claim::claim},
 };
@@ -92,7 +92,7 @@ pub fn startup_warnings(arguments: &[OsString], delivery: ClaimDelivery) -> Vec<
 /// owner's first writes as stale.
 pub fn has_lagging_observer(lock: &FencedLock, epoch: Epoch) -> bool {
     lock.status.iter().flat_map(|status| &status.boundaries).any(|entry| {
-        entry.type_.is_some_and(|type_| type_.kind().observation == Observation::CountsWrites)
+        entry.type_.is_some_and(|type_| type_.kind().observation == ObserveBehaviour::CountsWrites)
             && entry.mode == Some(GuardMode::Observe)
             && entry.fence < Some(epoch)
     })

@@ -9,7 +9,7 @@ use fencedlock_core::{
         BoundaryVerdict, Contract, Coverage, FencedLockSpec, LimitName, LimitNameExt, ProofSchedule,
         WriteBoundarySpec, WriteBoundaryStatus,
         conditions::reason,
-        kinds::{BoundaryTypeExt, FencedLockSpecExt, Observation, WriteBoundarySpecExt},
+        kinds::{BoundaryTypeExt, FencedLockSpecExt, ObserveBehaviour, WriteBoundarySpecExt},
     },
     epoch::Epoch,
     util::text::{and_more, shorten},
@@ -369,7 +369,9 @@ fn unproven(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> Option
 fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'static str, String) {
     let findings = &seen.findings;
     let is_ready = seen.stands && findings.unproven().is_none();
-    if facts.spec.observes_by(Observation::WarnsPods) && (is_ready || *facts.evidence == Evidence::Unseen) {
+    if facts.spec.observes_by(ObserveBehaviour::WarnsPods)
+        && (is_ready || *facts.evidence == Evidence::Unseen)
+    {
         let text = "mode Observe refuses no writes, and the API server warns each pod that mode Enforce \
                     would refuse. Restart the controller, and set spec.mode to Enforce once fencedlock \
                     status reports it as safe";
@@ -404,12 +406,12 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
 
 /// For a store that counts no writes: what mode Observe does instead, and when to switch to mode Enforce.
 fn observing_without_counts(spec: &WriteBoundarySpec) -> Option<(&'static str, &'static str)> {
-    if spec.observes_by(Observation::WarnsWriters) {
+    if spec.observes_by(ObserveBehaviour::WarnsWriters) {
         Some((
             "the API server answers each request that mode Enforce would refuse with a warning",
             "no writer gets such a warning",
         ))
-    } else if spec.observes_by(Observation::ListsUsers) {
+    } else if spec.observes_by(ObserveBehaviour::ListsUsers) {
         Some((
             "status.observed lists the Redis users that can write without the lock",
             "each worker logs in as the lock's owner",

@@ -18,7 +18,7 @@ use crate::SetupFault;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub reason: Reason,
-    pub subject: Subject,
+    pub subject: FindingSubject,
     /// The problem, its location and the remedy. No decision may depend on its words.
     pub message: String,
     /// The exact fix, if one is known.
@@ -81,7 +81,7 @@ impl Obstacle {
 
 /// What a finding is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum FindingSubject {
     /// The boundary as a whole: its guard, its targets or its server.
     Boundary,
     /// A role or user of a database, or a subject of Kubernetes RBAC.
@@ -125,7 +125,7 @@ impl Reason {
 impl Finding {
     /// A finding about the whole boundary, without a fix.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self { reason, subject: Subject::Boundary, message: message.into(), fix: None }
+        Self { reason, subject: FindingSubject::Boundary, message: message.into(), fix: None }
     }
 
     /// A way around the guard. `by_writer` means that a writer or a former owner can use it.
@@ -149,7 +149,7 @@ impl Finding {
     }
 
     #[must_use]
-    pub fn about(self, subject: Subject) -> Self {
+    pub fn about(self, subject: FindingSubject) -> Self {
         Self { subject, ..self }
     }
 

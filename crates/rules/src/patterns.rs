@@ -9,9 +9,9 @@ use serde_json::Value;
 
 /// Compiled regexes, keyed by the text of their CEL rule.
 #[derive(Debug, Default)]
-pub(super) struct Patterns(HashMap<String, Regex>);
+pub(super) struct CompiledPatterns(HashMap<String, Regex>);
 
-impl Patterns {
+impl CompiledPatterns {
     /// Removes the regex-only rules from a schema and compiles their patterns.
     pub(super) fn extract_from(schema: &mut CompiledSchema) -> Self {
         let mut patterns = Self::default();

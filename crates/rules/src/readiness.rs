@@ -9,7 +9,7 @@ use fencedlock_core::{
         BoundaryType, FencedLockStatus, LimitName, Observed, ObservedWriter, ProofSchedule,
         ServiceAccountBoundary, UnlistedWriters, Verdict, WriteBoundary, WriteBoundaryStatus,
         conditions::{boundary as on_boundary, find, reason},
-        kinds::{BoundaryTypeExt, Observation, WriteBoundarySpecExt},
+        kinds::{BoundaryTypeExt, ObserveBehaviour, WriteBoundarySpecExt},
     },
     util::text::{age, examples},
 };
@@ -77,12 +77,12 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
     let spec = &input.boundary.spec;
-    let lists_users = |type_: &BoundaryType| type_.kind().observation == Observation::ListsUsers;
+    let lists_users = |type_: &BoundaryType| type_.kind().observation == ObserveBehaviour::ListsUsers;
     if let Some(account) = &spec.service_account {
         for_account(input, status, account)
     } else if let Some(store) = spec.declared_types().find(lists_users) {
         from_listed_users(store, status)
-    } else if spec.observes_by(Observation::WarnsWriters) {
+    } else if spec.observes_by(ObserveBehaviour::WarnsWriters) {
         Readiness::Unknown(
             "the API server does not count writes: check that no writer gets a warning from fencedlock"
                 .to_owned(),

@@ -8,7 +8,7 @@ use std::{collections::HashMap, fmt, sync::LazyLock};
 use fencedlock_core::api::crd;
 use serde_json::{Map, Value};
 
-use super::patterns::Patterns;
+use super::patterns::CompiledPatterns;
 
 /// A field that violates the schema.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -28,7 +28,7 @@ impl fmt::Display for FieldError {
 /// The schema of a spec, with its compiled CEL rules.
 struct SpecSchema {
     spec: Value,
-    patterns: Patterns,
+    patterns: CompiledPatterns,
     rules: kube_cel::CompiledSchema,
 }
 
@@ -42,7 +42,7 @@ static SCHEMAS: LazyLock<HashMap<String, SpecSchema>> = LazyLock::new(|| {
             // Skip the object-level rules, which concern the status.
             let spec = schema["properties"]["spec"].clone();
             let mut rules = kube_cel::compile_schema(&spec);
-            let patterns = Patterns::extract_from(&mut rules);
+            let patterns = CompiledPatterns::extract_from(&mut rules);
             schemas.insert(kind, SpecSchema { spec, patterns, rules });
         }
     }

@@ -1,5 +1,5 @@
 //! Reads the Secrets of a connection. They are read on each use, so rotation needs no restart. Only opening a
-//! guard may fall back to the last result: see [`Logins`].
+//! guard may fall back to the last result: see [`LoginCache`].
 
 use std::{
     hash::{BuildHasher, Hash, Hasher, RandomState},
@@ -89,12 +89,12 @@ impl std::fmt::Debug for LastLogin {
 /// The last login of each connection, in memory and for as long as a backend uses that connection. A boundary's
 /// Secret, or the permission to read it, is often deleted just before the operator has to open its guard.
 #[derive(Clone, Default)]
-pub struct Logins {
+pub struct LoginCache {
     last: Arc<PerConnector<LastLogin>>,
     are_for_opening: bool,
 }
 
-impl Logins {
+impl LoginCache {
     /// The same logins, for connectors that fall back to them. Those share no connection with the others.
     #[must_use]
     pub fn for_opening(&self) -> Self {
@@ -143,7 +143,7 @@ impl Connector {
 
     /// Remembers each login in `logins`. Must follow [`Self::with_spec`].
     #[must_use]
-    pub fn with_logins(self, logins: &Logins) -> Self {
+    pub fn with_logins(self, logins: &LoginCache) -> Self {
         let last_login = Some(logins.last.get(&self, Arc::default));
         Self { last_login, is_for_opening: logins.are_for_opening, ..self }
     }

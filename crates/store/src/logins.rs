@@ -6,7 +6,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     conditions::observing::LIST_OR_REVOKE,
-    finding::{Finding, Subject},
+    finding::{Finding, FindingSubject},
 };
 use serde_json::json;
 
@@ -42,7 +42,9 @@ impl RefusedLoginsExt for RefusedLogins {
         let names = examples(&quoted, quoted.len(), 700);
         let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
         let can_bypass = |name: &&String| {
-            bypasses.iter().any(|found| matches!(&found.subject, Subject::Account(role) if role == *name))
+            bypasses
+                .iter()
+                .any(|found| matches!(&found.subject, FindingSubject::Account(role) if role == *name))
         };
         let sharing: Vec<_> =
             self.unlisted.iter().filter(|name| !can_bypass(name)).take(MAX_SUGGESTED).collect();

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use kube::Client;
 
 use super::{
-    access::Logins,
+    access::LoginCache,
     backend::Backend,
     error::StoreError,
     manual_guard::ManualGuard,
@@ -21,7 +21,7 @@ pub struct StoreContext {
     /// The client that reads Secrets and writes fences to objects.
     pub client: Client,
     /// A store whose guard can be opened passes these to its connectors.
-    pub logins: Logins,
+    pub logins: LoginCache,
 }
 
 /// One kind of store, with the state that its boundaries share. Commands that have no cluster create one too, so

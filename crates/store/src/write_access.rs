@@ -7,7 +7,7 @@ use fencedlock_core::{
     api::{Fix, FixExt},
     util::text::examples,
 };
-use fencedlock_rules::finding::{Finding, Subject};
+use fencedlock_rules::finding::{Finding, FindingSubject};
 
 /// A privilege that a role holds directly or through membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,7 +84,7 @@ pub fn bypasses(
             None => "revoke this access".to_owned(),
         };
         let bypass =
-            |text: String| Finding::bypass(by_writer, text).about(Subject::Account(actor.to_owned()));
+            |text: String| Finding::bypass(by_writer, text).about(FindingSubject::Account(actor.to_owned()));
         let (subject, remedy, fix) = if by_writer {
             ("writer role", format!("{revoke}, or let the application write as another role"), revocation)
         } else {

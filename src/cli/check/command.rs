@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use fencedlock_core::util::text::{plural, printable};
 
 use super::{
-    findings::{self, CheckResult, Outcome},
+    findings::{self, CheckOutcome, CheckResult},
     gather,
 };
 use crate::cli::{
@@ -42,7 +42,7 @@ pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
         }
     }
     let count = |outcome| findings.iter().filter(|finding| finding.outcome == outcome).count();
-    let (code, summary) = match (count(Outcome::Fault), count(Outcome::Unknown)) {
+    let (code, summary) = match (count(CheckOutcome::Fault), count(CheckOutcome::Unknown)) {
         (0, 0) => (
             0,
             "No fault was found in the installation. To check your locks, run: fencedlock status -A"

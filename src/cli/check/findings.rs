@@ -5,10 +5,10 @@ use crate::cli::support::heartbeats::Heartbeat;
 const CLIENT_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// What was read from the cluster. Each `Err` says why something could not be read.
-pub(super) struct Facts {
+pub(super) struct CheckInput {
     pub(super) crds: Vec<Crd>,
     pub(super) heartbeats: Result<Vec<Heartbeat>, String>,
-    pub(super) releases: Result<Vec<Release>, String>,
+    pub(super) releases: Result<Vec<InstalledOperator>, String>,
 }
 
 pub(super) struct Crd {
@@ -18,7 +18,7 @@ pub(super) struct Crd {
 }
 
 /// An operator that the chart installed.
-pub(super) struct Release {
+pub(super) struct InstalledOperator {
     /// The name of its Deployment.
     pub(super) name: String,
     pub(super) home: String,
@@ -33,7 +33,7 @@ pub(super) struct Release {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum CheckOutcome {
     Ok,
     Warning,
     /// The test could not run.
@@ -41,7 +41,7 @@ pub(super) enum Outcome {
     Fault,
 }
 
-impl Outcome {
+impl CheckOutcome {
     pub(super) const fn label(self) -> &'static str {
         match self {
             Self::Ok => "ok",
@@ -58,21 +58,21 @@ impl Outcome {
 
 #[derive(Debug)]
 pub(super) struct CheckResult {
-    pub(super) outcome: Outcome,
+    pub(super) outcome: CheckOutcome,
     pub(super) subject: &'static str,
     pub(super) message: String,
     pub(super) details: Vec<String>,
 }
 
-pub(super) fn evaluate(facts: &Facts) -> Vec<CheckResult> {
+pub(super) fn evaluate(facts: &CheckInput) -> Vec<CheckResult> {
     let mut findings: Vec<_> = facts.crds.iter().map(crd).collect();
     let releases = facts.releases.as_deref().unwrap_or_default();
     match &facts.heartbeats {
         Ok(heartbeats) if releases.is_empty() => findings.extend(without_release(heartbeats, facts)),
         Ok(_) => {}
-        Err(cause) => findings.push(Outcome::Unknown.of("Operator", cause)),
+        Err(cause) => findings.push(CheckOutcome::Unknown.of("Operator", cause)),
     }
-    findings.extend(facts.releases.as_ref().err().map(|cause| Outcome::Unknown.of("Deployment", cause)));
+    findings.extend(facts.releases.as_ref().err().map(|cause| CheckOutcome::Unknown.of("Deployment", cause)));
     for release in releases {
         findings.extend(facts.heartbeats.iter().flat_map(|heartbeats| operator(release, heartbeats)));
         findings.extend([policies(release), permissions(release)]);
@@ -83,25 +83,27 @@ pub(super) fn evaluate(facts: &Facts) -> Vec<CheckResult> {
 fn crd(Crd { name, lacks }: &Crd) -> CheckResult {
     let fix = "install or upgrade the chart, or run: fencedlock crds | kubectl apply --server-side -f -";
     match lacks {
-        Ok(Some(lacks)) if lacks.is_empty() => Outcome::Ok.of("CRD", format!("{name} is up to date")),
+        Ok(Some(lacks)) if lacks.is_empty() => CheckOutcome::Ok.of("CRD", format!("{name} is up to date")),
         Ok(Some(lacks)) => CheckResult {
             details: lacks.iter().map(|path| format!("it lacks {path}")).collect(),
-            ..Outcome::Fault.of("CRD", format!("{name} is older than this client: {fix}"))
+            ..CheckOutcome::Fault.of("CRD", format!("{name} is older than this client: {fix}"))
         },
-        Ok(None) => Outcome::Fault.of("CRD", format!("{name} is not installed: {fix}")),
-        Err(cause) => Outcome::Unknown.of("CRD", cause),
+        Ok(None) => CheckOutcome::Fault.of("CRD", format!("{name} is not installed: {fix}")),
+        Err(cause) => CheckOutcome::Unknown.of("CRD", cause),
     }
 }
 
 /// The findings if no Deployment was found, as with an operator that runs outside the cluster.
-fn without_release(heartbeats: &[Heartbeat], facts: &Facts) -> Vec<CheckResult> {
+fn without_release(heartbeats: &[Heartbeat], facts: &CheckInput) -> Vec<CheckResult> {
     let live = heartbeats.iter().filter(|heartbeat| heartbeat.expired_at.is_none());
     let mut findings: Vec<_> = live.flat_map(running).collect();
     if findings.is_empty() {
-        return vec![Outcome::Fault.of("Operator", "none sends a heartbeat: install or upgrade the chart")];
+        return vec![
+            CheckOutcome::Fault.of("Operator", "none sends a heartbeat: install or upgrade the chart"),
+        ];
     }
     if facts.releases.is_ok() {
-        findings.push(Outcome::Warning.of(
+        findings.push(CheckOutcome::Warning.of(
             "Deployment",
             "the chart did not install this operator, so no policies or permissions were tested. Run \
              fencedlock operator --check with the operator's kubeconfig",
@@ -110,23 +112,25 @@ fn without_release(heartbeats: &[Heartbeat], facts: &Facts) -> Vec<CheckResult> 
     findings
 }
 
-fn operator(release: &Release, heartbeats: &[Heartbeat]) -> Vec<CheckResult> {
-    let Release { name, home, .. } = release;
+fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckResult> {
+    let InstalledOperator { name, home, .. } = release;
     if release.is_scaled_to_zero {
         let message = format!(
             "{home}/{name} is scaled to zero. Run: kubectl scale -n {home} deployment/{name} --replicas=1"
         );
-        return vec![Outcome::Fault.of("Operator", message)];
+        return vec![CheckOutcome::Fault.of("Operator", message)];
     }
     let own = heartbeats.iter().find(|own| own.home == *home && own.namespaces == release.namespaces);
     let (outcome, state) = match own.map(|own| (own, own.expired_at)) {
         Some((own, None)) => return running(own).into(),
-        Some((_, Some(at))) => (Outcome::Fault, format!("is not running: its heartbeat expired at {at}")),
+        Some((_, Some(at))) => {
+            (CheckOutcome::Fault, format!("is not running: its heartbeat expired at {at}"))
+        }
         None if release.has_ready_pod => (
-            Outcome::Unknown,
+            CheckOutcome::Unknown,
             "sends no heartbeat: it is of an earlier version, or lacks a permission".into(),
         ),
-        None => (Outcome::Fault, "is not running: it has no ready pod and no heartbeat".into()),
+        None => (CheckOutcome::Fault, "is not running: it has no ready pod and no heartbeat".into()),
     };
     let message = format!(
         "{home}/{name} {state}. Look at: kubectl get pods -n {home}; kubectl logs -n {home} deployment/{name}"
@@ -140,25 +144,25 @@ fn running(heartbeat: &Heartbeat) -> [CheckResult; 2] {
         names => names.join(", "),
     };
     let version = match heartbeat.version.as_deref().unwrap_or("an unknown version") {
-        CLIENT_VERSION => Outcome::Ok.of("Version", format!("{CLIENT_VERSION}, like this client")),
-        other => Outcome::Warning.of(
+        CLIENT_VERSION => CheckOutcome::Ok.of("Version", format!("{CLIENT_VERSION}, like this client")),
+        other => CheckOutcome::Warning.of(
             "Version",
             format!("the operator has {other}, and this client {CLIENT_VERSION}: upgrade the older one"),
         ),
     };
     [
-        Outcome::Ok.of("Operator", format!("runs in namespace {}, and serves {served}", heartbeat.home)),
+        CheckOutcome::Ok.of("Operator", format!("runs in namespace {}, and serves {served}", heartbeat.home)),
         version,
     ]
 }
 
-fn policies(release: &Release) -> CheckResult {
+fn policies(release: &InstalledOperator) -> CheckResult {
     let passed = format!("all {} admission policies and bindings of the chart exist", release.policy_count);
     let failed = "the chart's admission policies are incomplete: run helm upgrade".to_owned();
     from_faults("Policies", release.policy_faults.as_ref(), passed, failed)
 }
 
-fn permissions(release: &Release) -> CheckResult {
+fn permissions(release: &InstalledOperator) -> CheckResult {
     let account = format!("ServiceAccount {}/{}", release.home, release.account);
     let passed =
         format!("{account} has the required ones. Each boundary reports on its own Secrets and targets");
@@ -173,9 +177,9 @@ fn from_faults(
     failed: String,
 ) -> CheckResult {
     match faults {
-        Ok(faults) if faults.is_empty() => Outcome::Ok.of(subject, passed),
-        Ok(faults) => CheckResult { details: faults.clone(), ..Outcome::Fault.of(subject, failed) },
-        Err(cause) => Outcome::Unknown.of(subject, cause),
+        Ok(faults) if faults.is_empty() => CheckOutcome::Ok.of(subject, passed),
+        Ok(faults) => CheckResult { details: faults.clone(), ..CheckOutcome::Fault.of(subject, failed) },
+        Err(cause) => CheckOutcome::Unknown.of(subject, cause),
     }
 }
 
@@ -185,7 +189,7 @@ mod tests {
 
     use super::*;
 
-    fn healthy() -> Facts {
+    fn healthy() -> CheckInput {
         let heartbeat = Heartbeat {
             home: "home".into(),
             namespaces: vec![],
@@ -198,10 +202,10 @@ mod tests {
             expired_at: Some(Timestamp::MIN),
             ..heartbeat.clone()
         };
-        Facts {
+        CheckInput {
             crds: vec![Crd { name: "locks".into(), lacks: Ok(Some(vec![])) }],
             heartbeats: Ok(vec![heartbeat, former]),
-            releases: Ok(vec![Release {
+            releases: Ok(vec![InstalledOperator {
                 name: "fencedlock".into(),
                 home: "home".into(),
                 namespaces: vec![],
@@ -215,17 +219,17 @@ mod tests {
         }
     }
 
-    fn heartbeat(facts: &mut Facts) -> &mut Heartbeat {
+    fn heartbeat(facts: &mut CheckInput) -> &mut Heartbeat {
         &mut facts.heartbeats.as_mut().unwrap()[0]
     }
 
-    fn release(facts: &mut Facts) -> &mut Release {
+    fn release(facts: &mut CheckInput) -> &mut InstalledOperator {
         &mut facts.releases.as_mut().unwrap()[0]
     }
 
     #[test]
     fn each_defect_gives_one_finding_and_an_unread_part_never_passes() {
-        type Defect = fn(&mut Facts);
+        type Defect = fn(&mut CheckInput);
         let cases: [(Defect, &str); 16] = [
             (|_| (), ""),
             (|f| f.crds[0].lacks = Ok(None), "FAULT CRD"),
@@ -248,7 +252,7 @@ mod tests {
             let mut facts = healthy();
             defect(&mut facts);
             let findings = evaluate(&facts);
-            let problems = findings.iter().filter(|finding| finding.outcome != Outcome::Ok);
+            let problems = findings.iter().filter(|finding| finding.outcome != CheckOutcome::Ok);
             let problems: Vec<_> = problems.map(|f| format!("{} {}", f.outcome.label(), f.subject)).collect();
             assert_eq!(problems.join(", "), expected, "case {index}: {findings:#?}");
         }

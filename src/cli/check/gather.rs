@@ -14,7 +14,7 @@ use kube::{
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
 };
 
-use super::findings::{Crd, Facts, Release};
+use super::findings::{CheckInput, Crd, InstalledOperator};
 use crate::cli::{
     failure::Failure,
     support::{
@@ -28,7 +28,7 @@ const POLICIES_ANNOTATION: &str = "fencedlock.dev/admission-policies";
 const OBJECTS_GUARD: &str = "ValidatingAdmissionPolicy/fencedlock-guard";
 
 /// Reads the installation. A failed read becomes part of the result, unless the cluster does not answer at all.
-pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result<Facts, Failure> {
+pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result<CheckInput, Failure> {
     client.apiserver_version().await.map_err(|error| {
         Failure::Other(format!("the cluster cannot be reached: {}", apiserver::error_message(&error)))
     })?;
@@ -43,10 +43,10 @@ pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result
         all.retain(|heartbeat| concerns(selected, &heartbeat.home, &heartbeat.namespaces));
         all
     });
-    Ok(Facts { crds, heartbeats, releases: releases(client, selected).await })
+    Ok(CheckInput { crds, heartbeats, releases: releases(client, selected).await })
 }
 
-async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<Release>, String> {
+async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<InstalledOperator>, String> {
     let params = ListParams::default().labels("app.kubernetes.io/name=fencedlock");
     let deployments = Api::<Deployment>::all(client.clone()).list(&params).await.map_err(|error| {
         format!("the operator's Deployment cannot be read: {}", apiserver::error_message(&error))
@@ -62,7 +62,12 @@ async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<Rele
     Ok(releases)
 }
 
-async fn release(client: &Client, deployment: &Deployment, home: String, namespaces: Vec<String>) -> Release {
+async fn release(
+    client: &Client,
+    deployment: &Deployment,
+    home: String,
+    namespaces: Vec<String>,
+) -> InstalledOperator {
     let pod = deployment.spec.as_ref().and_then(|spec| spec.template.spec.as_ref());
     let account = pod.and_then(|pod| pod.service_account_name.as_deref()).unwrap_or("default");
     let policies: Option<Vec<_>> = deployment
@@ -82,7 +87,7 @@ async fn release(client: &Client, deployment: &Deployment, home: String, namespa
         Some(policies) => policy_faults(client, policies).await,
         None => Err("this chart does not record its admission policies: upgrade it".to_owned()),
     };
-    Release {
+    InstalledOperator {
         name: deployment.name_any(),
         home,
         namespaces,

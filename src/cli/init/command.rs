@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use fencedlock_core::util::text::printable;
-use fencedlock_init::{Choices, DatabaseType, Facts, InitError, gather, source};
+use fencedlock_init::{Choices, DatabaseType, InitError, WorkloadFacts, gather, source};
 use fencedlock_registry::manual_guards;
 use fencedlock_store::catalogue::Catalogue;
 
@@ -61,15 +61,15 @@ fn database_type(args: &Args) -> Result<DatabaseType, Failure> {
     Ok(of_url)
 }
 
-async fn read_facts(args: &Args, choices: &Choices) -> Result<Facts, Failure> {
+async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Failure> {
     if args.filename.is_empty() {
         let (client, namespace) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
         let objects = gather::from_cluster(&client, &namespace, &args.workload, &choices.operator).await?;
-        return Ok(Facts::new(&args.workload, &namespace, true, objects)?);
+        return Ok(WorkloadFacts::new(&args.workload, &namespace, true, objects)?);
     }
     let namespace = args.namespace.as_deref();
     let objects = gather::from_files(&args.filename)?;
-    Ok(Facts::new(&args.workload, namespace.unwrap_or("default"), namespace.is_some(), objects)?)
+    Ok(WorkloadFacts::new(&args.workload, namespace.unwrap_or("default"), namespace.is_some(), objects)?)
 }
 
 async fn read_catalogue(args: &Args, type_: DatabaseType) -> Result<Option<Catalogue>, Failure> {

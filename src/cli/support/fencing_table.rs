@@ -1,6 +1,6 @@
 //! Formats the progress and the result of `revoke` and `recover` for each boundary.
 
-use fencedlock_admin::fencing::{BoundaryFencing, FencingReport, FencingState};
+use fencedlock_admin::fencing::{BoundaryOutcome, FencingReport, FencingState};
 use fencedlock_audit::table;
 use fencedlock_core::util::text::printable;
 
@@ -12,7 +12,7 @@ pub(crate) fn render(report: &FencingReport, heading: &str, writer: &str) -> Str
     }
     let rows: Vec<_> = report.boundaries.iter().map(row).collect();
     let table = table::render(&["BOUNDARY", "TYPE", "FENCE", heading], &rows);
-    let note = |boundary: &BoundaryFencing| {
+    let note = |boundary: &BoundaryOutcome| {
         let problem = printable(boundary.state.problem()?);
         Some(format!("Writes of {writer} at {:?} may take effect: {problem}\n", boundary.name))
     };
@@ -28,7 +28,7 @@ pub(crate) fn drain_notice(boundaries: &[String]) -> String {
     boundaries.iter().map(notice).collect::<Vec<_>>().concat()
 }
 
-fn row(boundary: &BoundaryFencing) -> Vec<String> {
+fn row(boundary: &BoundaryOutcome) -> Vec<String> {
     let refuses = match boundary.state {
         FencingState::Proven => "yes, proven",
         FencingState::RiskAccepted => "yes, except for accepted limits",

@@ -13,7 +13,7 @@ use fencedlock_core::{
 use fencedlock_rules::lock::{BoundaryLookup, RequiredBoundary};
 use k8s_openapi::jiff::Timestamp;
 
-use super::lookup::{DeclarationIndex, NamespacedName};
+use super::lookup::{DeclarationIndex, LookupKey};
 
 /// The evaluation result for one required boundary of a lock.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ impl Ownership {
 
 /// Summarises the required boundaries of a lock.
 pub(super) fn summarize_boundaries(
-    name: &NamespacedName,
+    name: &LookupKey,
     required: Vec<RequiredBoundary>,
     index: &DeclarationIndex<'_>,
     is_cluster: bool,

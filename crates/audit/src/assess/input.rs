@@ -19,7 +19,7 @@ use super::{
     accounts::{Boundaries, FencedAccounts, Locks},
     cluster::{ClusterFacts, StatusTimes},
     coverage::Coverages,
-    lookup::{DeclarationIndex, NamespacedName},
+    lookup::{DeclarationIndex, LookupKey},
     read::{AuditItem, Declared, LockObject, SpecAndStatus},
     run_commands,
     verdicts::{assess_boundary, assess_lock, record_findings},
@@ -31,7 +31,7 @@ pub use super::{
 use crate::{
     baseline::Baseline,
     inventory::{Declarations, Inventory, scaffold},
-    source::Stores,
+    source::StoreClients,
 };
 
 /// The input of an audit: all collected objects.
@@ -94,7 +94,13 @@ impl AuditInput {
     /// Generates a manifest for each undeclared lock.
     pub fn scaffold(self, options: &AuditOptions) -> String {
         let inventory = self.inventory.clone();
-        scaffold::manifests(&self.evaluate(options).0.unclassified, &inventory, &[], Stores::default(), "")
+        scaffold::manifests(
+            &self.evaluate(options).0.unclassified,
+            &inventory,
+            &[],
+            StoreClients::default(),
+            "",
+        )
     }
 
     /// Evaluates the objects, without the steps of [`finish`].
@@ -197,7 +203,7 @@ fn apply_severity(located: &mut LocatedFinding, severities: &BTreeMap<String, Op
 }
 
 fn insert_declaration<Spec: PartialEq, Status>(
-    declarations: &mut BTreeMap<NamespacedName, Box<Declared<SpecAndStatus<Spec, Status>>>>,
+    declarations: &mut BTreeMap<LookupKey, Box<Declared<SpecAndStatus<Spec, Status>>>>,
     declared: Box<Declared<SpecAndStatus<Spec, Status>>>,
     takes_precedence: impl Fn(&SpecAndStatus<Spec, Status>) -> bool,
     findings: &mut Vec<LocatedFinding>,

@@ -44,7 +44,7 @@ pub struct AuditOptions {
     pub severities: BTreeMap<String, Option<Severity>>,
 }
 
-pub(super) type NamespacedName = (Arc<str>, Arc<str>);
+pub(super) type LookupKey = (Arc<str>, Arc<str>);
 
 /// Lookup indexes over the declared locks and boundaries.
 pub(super) struct DeclarationIndex<'a> {
@@ -52,18 +52,18 @@ pub(super) struct DeclarationIndex<'a> {
     pub(super) boundaries: &'a Boundaries,
     coverages: &'a Coverages,
     pub(super) accounts: &'a FencedAccounts,
-    by_lock: HashMap<(&'a str, &'a str), Vec<&'a NamespacedName>>,
+    by_lock: HashMap<(&'a str, &'a str), Vec<&'a LookupKey>>,
     /// The oldest lock on each Lease.
     first_on_lease: HashMap<(&'a str, &'a str), (Option<Timestamp>, &'a str)>,
     /// The baseline's correctness-critical locks, as `(namespace, name, None)` and
     /// `(namespace, None, lease)`.
     pub(super) critical: HashSet<(&'a str, Option<&'a str>, Option<&'a str>)>,
     /// The first boundary, in name order, on each table or object.
-    first_on_target: BTreeMap<GuardedTarget<'a>, &'a NamespacedName>,
+    first_on_target: BTreeMap<GuardedTarget<'a>, &'a LookupKey>,
 }
 
 /// A namespace and a guarded target in it. Only the boundaries of one lock may guard a target.
-type GuardedTarget<'a> = (&'a str, fencedlock_core::api::kinds::Target<'a>);
+type GuardedTarget<'a> = (&'a str, fencedlock_core::api::kinds::ExclusiveTarget<'a>);
 
 fn targets<'a>(namespace: &'a str, spec: &'a WriteBoundarySpec) -> impl Iterator<Item = GuardedTarget<'a>> {
     spec.targets().into_iter().map(move |target| (namespace, target))
@@ -111,10 +111,10 @@ impl<'a> DeclarationIndex<'a> {
     /// declare the target as exclusive, the first in name order keeps it.
     pub(super) fn target_shared_with(
         &self,
-        (namespace, _): &NamespacedName,
+        (namespace, _): &LookupKey,
         boundary: &BoundaryObject,
     ) -> Option<String> {
-        let of_other_lock = |first: &NamespacedName| {
+        let of_other_lock = |first: &LookupKey| {
             let other = self.boundaries.get(first)?.object.as_ref()?;
             (other.spec.lock_ref != boundary.spec.lock_ref).then(|| format!("{}/{}", first.0, first.1))
         };
@@ -131,10 +131,7 @@ impl<'a> DeclarationIndex<'a> {
     }
 
     /// The boundaries of a lock that can be parsed, in name order.
-    fn boundaries_of(
-        &self,
-        lock: &'a NamespacedName,
-    ) -> impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)> {
+    fn boundaries_of(&self, lock: &'a LookupKey) -> impl Iterator<Item = (&'a str, &'a WriteBoundarySpec)> {
         let names = self.by_lock.get(&(&*lock.0, &*lock.1)).into_iter().flatten();
         names.filter_map(|name| Some((&*name.1, &self.boundaries.get(*name)?.object.as_ref()?.spec)))
     }
@@ -143,7 +140,7 @@ impl<'a> DeclarationIndex<'a> {
     /// creation time.
     pub(super) fn older_lock_on_lease(
         &self,
-        (namespace, name): &NamespacedName,
+        (namespace, name): &LookupKey,
         lock: &Declared<LockObject>,
     ) -> Option<&'a str> {
         let first = self.first_on_lease.get(&(&**namespace, lock.lease.as_deref()?))?;
@@ -174,7 +171,7 @@ impl<'a> DeclarationIndex<'a> {
     /// Returns the required boundaries: those that the lock lists, then unlisted ones that refer to it.
     pub(super) fn required_boundaries(
         &self,
-        name: &NamespacedName,
+        name: &LookupKey,
         lock: &LockObject,
         options: &AuditOptions,
     ) -> Vec<RequiredBoundary> {
@@ -210,7 +207,7 @@ pub(super) fn first_error<K>(declared: &Declared<K>) -> String {
 }
 
 fn resolve_boundary(
-    name: &NamespacedName,
+    name: &LookupKey,
     lock: &LockObject,
     declared: &Declared<BoundaryObject>,
     index: &DeclarationIndex<'_>,

@@ -8,7 +8,7 @@ use fencedlock_catalog::findings::{
 use serde::Serialize;
 
 use super::verdicts::Assessment;
-use crate::source::{LockSite, Stores};
+use crate::source::{LockSite, StoreClients};
 
 /// Empty for the audit of a cluster.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ pub struct Survey {
     pub sites: Vec<LockSite>,
     /// The calls inside helpers, and releases.
     pub internals: Vec<LockSite>,
-    pub(crate) stores: Stores,
+    pub(crate) stores: StoreClients,
     pub read: ReadCounts,
     /// Whether a path is a directory, so that the user did not choose each file.
     pub(crate) has_directories: bool,

@@ -15,7 +15,7 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{
     details::{EvaluatedBoundary, Ownership, summarize_boundaries},
-    lookup::{AuditOptions, DeclarationIndex, NamespacedName, evaluate_boundary, first_error, lock_facts},
+    lookup::{AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts},
     read::{BoundaryObject, Declared, LockObject},
     shared_tables::ineffective_fields,
 };
@@ -100,7 +100,7 @@ pub(super) fn record_findings(
 
 /// Adds a lock and its findings to `result`. In a cluster, returns whether the lock is fenced.
 pub(super) fn assess_lock(
-    name: &NamespacedName,
+    name: &LookupKey,
     declared: &Declared<LockObject>,
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,
@@ -191,7 +191,7 @@ fn worse_fencing(status: &FencedLockStatus, computed: &Fencing) -> Option<Fencin
 /// Reports a lock that is correctness-critical in the baseline and efficiency-only now, even if it is
 /// otherwise invalid.
 fn downgrade_finding(
-    name: &NamespacedName,
+    name: &LookupKey,
     declared: &Declared<LockObject>,
     index: &DeclarationIndex<'_>,
 ) -> Option<AuditFinding> {
@@ -307,7 +307,7 @@ fn compare_with_status(
 }
 
 pub(super) fn assess_boundary(
-    name: &NamespacedName,
+    name: &LookupKey,
     declared: &Declared<BoundaryObject>,
     index: &DeclarationIndex<'_>,
     options: &AuditOptions,

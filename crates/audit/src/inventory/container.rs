@@ -35,7 +35,7 @@ pub(crate) struct ParsedContainer {
     /// Whether `command` runs something other than the image's application.
     pub replaces_entrypoint: bool,
     /// The systems that it connects to, if it may run a known application.
-    pub(super) backend: Option<Box<Backend>>,
+    pub(super) backend: Option<Box<ConnectionSettings>>,
     /// The locks that it acquires with `fencedlock run`.
     pub run_locks: Box<[RunLock]>,
     pub fencing: FencingSetting,
@@ -45,7 +45,7 @@ pub(crate) struct ParsedContainer {
 
 /// The connection settings of a container.
 #[derive(Clone, Debug)]
-pub(super) struct Backend {
+pub(super) struct ConnectionSettings {
     /// Equal for containers that work on the same data.
     pub(super) hash: u64,
     pub(super) database_hosts: Vec<String>,
@@ -135,7 +135,8 @@ pub(super) fn parse_container(value: &Value, is_init: bool, pod: &PodContext<'_>
     if !parsed.signs.is_empty() {
         let hosts = known.iter().filter_map(|(name, value)| relation::database_host(name, value));
         let hash = relation::backend_hash(value, image, pod.spec);
-        parsed.backend = Some(Box::new(Backend { hash, database_hosts: hosts.map(str::to_owned).collect() }));
+        parsed.backend =
+            Some(Box::new(ConnectionSettings { hash, database_hosts: hosts.map(str::to_owned).collect() }));
         let runs_to_completion = !pod.is_long_running || is_init && text("restartPolicy") != "Always";
         parsed.replaces_entrypoint = list(value, "command").next().is_some()
             && entrypoint::is_replaced(image, &arguments, runs_to_completion);

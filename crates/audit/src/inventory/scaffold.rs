@@ -25,7 +25,7 @@ use super::{
     singleton::Single,
     undeclared::UndeclaredLock,
 };
-use crate::source::{LockSite, SiteDeclaration, Stores};
+use crate::source::{LockSite, SiteDeclaration, StoreClients};
 
 /// Renders one YAML document per distinct detected lock, and suggests a boundary for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
@@ -33,7 +33,7 @@ pub fn manifests(
     detected: &[DetectedLock],
     inventory: &Inventory,
     sites: &[LockSite],
-    stores: Stores,
+    stores: StoreClients,
     site_namespace: &str,
 ) -> String {
     let workers = inventory.workers();
@@ -110,7 +110,7 @@ fn write_source_lock(
     sites: &[&LockSite],
     name: &str,
     namespace: &str,
-    stores: Stores,
+    stores: StoreClients,
 ) -> fmt::Result {
     let site = sites[0];
     let references = references(sites);

@@ -19,7 +19,7 @@ use super::{
     findings, form,
     html::{isolated, text, utc},
     lock::{self, PageContext},
-    overview::{Section, headline},
+    overview::{PageSection, headline},
 };
 use crate::{
     assess::{
@@ -68,7 +68,7 @@ fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {
 fn content(assessment: &Assessment, filter: &Filter, context: &PageContext<'_>) -> Markup {
     let mut locks: Vec<_> = assessment.locks.iter().filter(|lock| filter.matches_lock(lock)).collect();
     locks.sort_unstable_by_key(|&lock| {
-        (Section::for_lock(lock), lock.judged.verdict != Verdict::Violated, &lock.id)
+        (PageSection::for_lock(lock), lock.judged.verdict != Verdict::Violated, &lock.id)
     });
     let (offset, limit) = match context.mode {
         PageMode::Served => (filter.page.saturating_mul(PAGE_SIZE), PAGE_SIZE),
@@ -76,17 +76,17 @@ fn content(assessment: &Assessment, filter: &Filter, context: &PageContext<'_>) 
     };
     let (verdict_findings, other_findings) = partition_findings(assessment, filter);
     html! {
-        @for section in [Section::Unprotected, Section::Unproven, Section::Other] {
-            @if section == Section::Other && offset == 0 {
+        @for section in [PageSection::Unprotected, PageSection::Unproven, PageSection::Other] {
+            @if section == PageSection::Other && offset == 0 {
                 (findings::render(&other_findings, limit, context.coverages, context.now))
             }
-            @let in_section = |lock: &&&EvaluatedLock| Section::for_lock(lock) == section;
+            @let in_section = |lock: &&&EvaluatedLock| PageSection::for_lock(lock) == section;
             @let count = locks.iter().filter(in_section).count();
             @let visible = locks.iter().skip(offset).take(limit).filter(in_section).collect::<Vec<_>>();
             @if !visible.is_empty() {
                 section {
                     h2 { (section_title(section, count == locks.len())) " " span.count { (count) } }
-                    @if section == Section::Other {
+                    @if section == PageSection::Other {
                         (lock::column_headings())
                         @for lock in visible { (lock::row(lock, context)) "\n" }
                     } @else {
@@ -102,12 +102,12 @@ fn content(assessment: &Assessment, filter: &Filter, context: &PageContext<'_>) 
     }
 }
 
-const fn section_title(section: Section, is_only_section: bool) -> &'static str {
+const fn section_title(section: PageSection, is_only_section: bool) -> &'static str {
     match section {
-        Section::Unprotected => "Unprotected critical locks",
-        Section::Unproven => "Unproven critical locks",
-        Section::Other if is_only_section => "Locks",
-        Section::Other => "Other locks",
+        PageSection::Unprotected => "Unprotected critical locks",
+        PageSection::Unproven => "Unproven critical locks",
+        PageSection::Other if is_only_section => "Locks",
+        PageSection::Other => "Other locks",
     }
 }
 
@@ -120,7 +120,7 @@ fn partition_findings<'a>(
     let mut unmatched: HashMap<_, _> = assessment
         .locks
         .iter()
-        .filter(|lock| Section::for_lock(lock) != Section::Other)
+        .filter(|lock| PageSection::for_lock(lock) != PageSection::Other)
         .map(|lock| (&lock.id, lock))
         .collect();
     let mut by_lock = HashMap::new();

@@ -10,7 +10,7 @@ use crate::assess::input::{Assessment, EvaluatedLock};
 
 /// The section of the page in which a lock appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Section {
+pub(super) enum PageSection {
     /// Concurrent owners would corrupt data, and no working guard prevents it.
     Unprotected,
     /// The boundaries may refuse a former owner, but a problem prevents the proof.
@@ -19,7 +19,7 @@ pub(super) enum Section {
     Other,
 }
 
-impl Section {
+impl PageSection {
     /// Groups a lock by its verdict. An unclassified lock is treated as critical.
     pub(super) fn for_lock(lock: &EvaluatedLock) -> Self {
         match (lock.judged.compliant, lock.judged.verdict) {
@@ -39,8 +39,8 @@ pub(super) fn headline(assessment: &Assessment) -> (String, bool) {
     };
     let critical = |count: usize| plural(count, "critical lock");
     let verb = |count: usize| if count == 1 { "is" } else { "are" };
-    let unprotected = count(&|lock| Section::for_lock(lock) == Section::Unprotected);
-    let unproven = count(&|lock| Section::for_lock(lock) == Section::Unproven);
+    let unprotected = count(&|lock| PageSection::for_lock(lock) == PageSection::Unprotected);
+    let unproven = count(&|lock| PageSection::for_lock(lock) == PageSection::Unproven);
     if unprotected > 0 {
         let suffix = if unproven == 0 {
             String::new()

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::{
     html::{isolated, utc},
-    timeline::{Lane, Position, RefusedWrites, Span, Timeline},
+    timeline::{Lane, Position, RefusalsInTerm, Span, Timeline},
 };
 
 /// Renders the timeline, preceded by a summary of the last takeover.
@@ -123,6 +123,6 @@ fn graphic(lane: &Lane<'_>) -> Markup {
 }
 
 /// Places the count after the owner's bar and away from the edges, so that it is neither covered nor cut off.
-fn label_position(RefusedWrites { within, last, .. }: RefusedWrites) -> Position {
+fn label_position(RefusalsInTerm { within, last, .. }: RefusalsInTerm) -> Position {
     last.unwrap_or_else(|| f64::midpoint(within.from, within.to)).max(within.from + 11.0).clamp(8.0, 92.0)
 }

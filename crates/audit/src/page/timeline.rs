@@ -43,13 +43,13 @@ pub(super) struct Lane<'a> {
     /// The positions at which boundaries began to admit the owner.
     pub(super) admitted: Vec<Position>,
     /// The writes refused after the term ended.
-    pub(super) refused: Option<RefusedWrites>,
+    pub(super) refused: Option<RefusalsInTerm>,
 }
 
 /// Writes from any client that were refused during the next term. Refusals late in a term may be counted in
 /// the following one.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct RefusedWrites {
+pub(crate) struct RefusalsInTerm {
     pub count: u64,
     /// The interval in which the writes were refused.
     pub(super) within: Span,
@@ -133,11 +133,11 @@ impl<'a> Timeline<'a> {
             let within =
                 Span { from: axis.at(next.began.0), to: until(next).map_or(100.0, |until| axis.at(until)) };
             if let Some(count) = terms[index].refused {
-                return Some(RefusedWrites { count, within, last: None });
+                return Some(RefusalsInTerm { count, within, last: None });
             }
             let during_next_term = || refusals().filter(|refused| refused.epoch == next.epoch);
             let last = during_next_term().map(|refused| refused.at.0).max()?;
-            Some(RefusedWrites {
+            Some(RefusalsInTerm {
                 count: during_next_term().map(|refused| refused.count).sum(),
                 within,
                 last: Some(axis.at(last)),

@@ -25,7 +25,7 @@ use crate::{
         verdicts::{Assessment, EvaluatedLock},
     },
     inventory::{DetectedLock, LockMechanism, UndeclaredLock, is_release},
-    source::{LockSite, Stores},
+    source::{LockSite, StoreClients},
 };
 
 /// The version of the report format.
@@ -417,7 +417,7 @@ fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
     }
 }
 
-fn source_lock(site: &LockSite, stores: Stores) -> SourceLock<'_> {
+fn source_lock(site: &LockSite, stores: StoreClients) -> SourceLock<'_> {
     SourceLock {
         library: &site.api.library,
         wrapper: site.wrapper.as_deref(),

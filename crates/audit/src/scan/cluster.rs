@@ -158,7 +158,7 @@ impl ClusterReader {
     }
 
     /// Reads the record of enforcing guards. It comes before the lists, or a new boundary would seem deleted.
-    async fn recorded_guards(&mut self) -> Vec<orphans::Entry> {
+    async fn recorded_guards(&mut self) -> Vec<orphans::RecordEntry> {
         orphans::read(&self.client, self.namespace.as_deref()).await.unwrap_or_else(|note| {
             self.notes.push(note);
             Vec::new()
@@ -169,7 +169,7 @@ impl ClusterReader {
     async fn complete_inventory(
         &mut self,
         mut all: Vec<AuditItem>,
-        guards: &[orphans::Entry],
+        guards: &[orphans::RecordEntry],
         bar: &ProgressBar,
     ) -> Result<Vec<AuditItem>, ScanError> {
         all.extend(self.list::<ConfigMap>(bar).await?);

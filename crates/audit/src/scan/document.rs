@@ -22,7 +22,7 @@ use crate::{
     inventory::Release,
     manifests,
     manifests::{Chunk, ChunkContent, ParseProblem, Parsed},
-    source::{FileScan, SiteDeclaration, Stores},
+    source::{FileScan, SiteDeclaration, StoreClients},
 };
 
 /// A directory that Flux or Argo CD deploys to a namespace.
@@ -62,7 +62,7 @@ pub(crate) struct Extracted {
     /// The calls in a source file.
     pub scan: Option<FileScan>,
     /// The stores in a list of dependencies.
-    pub(super) stores: Stores,
+    pub(super) stores: StoreClients,
     /// The directory of a chart to render.
     pub chart: Option<PathBuf>,
     /// A kustomization file to build.

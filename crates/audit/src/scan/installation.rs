@@ -6,7 +6,7 @@ use fencedlock_client::{apiserver, lease::dated_lease::DatedLease};
 use fencedlock_core::api::OPERATOR_ELECTION_LABEL;
 use fencedlock_rules::installation::{
     Installation,
-    guard::{AdmissionGuard, GuardObjects, Kind},
+    guard::{AdmissionGuard, GuardObjects, PartKind},
     heartbeat::OperatorLease,
 };
 use futures::{StreamExt, stream};
@@ -54,12 +54,14 @@ async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> Gu
 }
 
 /// Lists the objects of one name in all namespaces. RBAC can permit that for single names.
-async fn named(client: &Client, kind: Kind, name: &str) -> Result<Vec<Value>, String> {
+async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>, String> {
     let resource = match kind {
-        Kind::ValidatingAdmissionPolicy => ApiResource::erase::<ValidatingAdmissionPolicy>(&()),
-        Kind::ValidatingAdmissionPolicyBinding => ApiResource::erase::<ValidatingAdmissionPolicyBinding>(&()),
-        Kind::Role => ApiResource::erase::<Role>(&()),
-        Kind::RoleBinding => ApiResource::erase::<RoleBinding>(&()),
+        PartKind::ValidatingAdmissionPolicy => ApiResource::erase::<ValidatingAdmissionPolicy>(&()),
+        PartKind::ValidatingAdmissionPolicyBinding => {
+            ApiResource::erase::<ValidatingAdmissionPolicyBinding>(&())
+        }
+        PartKind::Role => ApiResource::erase::<Role>(&()),
+        PartKind::RoleBinding => ApiResource::erase::<RoleBinding>(&()),
     };
     let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
     let params = ListParams::default().fields(&format!("metadata.name={name}"));

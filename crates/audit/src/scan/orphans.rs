@@ -19,10 +19,10 @@ use kube::{Api, Client, ResourceExt, api::ListParams};
 use crate::assess::read::AuditItem;
 
 /// A guard, and the namespace of the record that has it.
-pub(crate) type Entry = (RecordedGuard, String);
+pub(crate) type RecordEntry = (RecordedGuard, String);
 
 /// Reads the entries for one namespace, or for all. The error is a note for the user.
-pub(crate) async fn read(client: &Client, namespace: Option<&str>) -> Result<Vec<Entry>, String> {
+pub(crate) async fn read(client: &Client, namespace: Option<&str>) -> Result<Vec<RecordEntry>, String> {
     let api = Api::<ConfigMap>::all(client.clone());
     let records = apiserver::list_all(&api, ListParams::default().labels(LABEL)).await.map_err(|error| {
         let cause = match error {
@@ -69,7 +69,7 @@ impl Existing {
     }
 
     /// The finding for an entry whose boundary or lock does not exist.
-    pub(super) fn finding(&self, (guard, home): &Entry, place: &SourceLocation) -> Option<AuditItem> {
+    pub(super) fn finding(&self, (guard, home): &RecordEntry, place: &SourceLocation) -> Option<AuditItem> {
         let namespace: Arc<str> = guard.namespace.as_str().into();
         let name: Arc<str> = guard.boundary.as_str().into();
         let boundary = self.boundaries.get(&(namespace.clone(), name.clone()));

@@ -10,7 +10,7 @@ use crate::{
     assess::survey::UnreadKind,
     manifests::{Chunk, chunk::FileOrigin, limits},
     source,
-    source::{Patterns, SourceKind, Stores},
+    source::{Patterns, SourceKind, StoreClients},
 };
 
 /// The maximum size of a source file. Only that much of a template is inspected.
@@ -112,7 +112,7 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
             );
         }
         None => match load() {
-            Ok(_) if source::is_dependency_file(path) => extracted.stores = Stores::named_in(&text),
+            Ok(_) if source::is_dependency_file(path) => extracted.stores = StoreClients::named_in(&text),
             Ok(_) if has_terraform_workload(&text) => {
                 extracted.report(chunk.file.clone(), 1, unrendered::terraform());
             }

@@ -89,9 +89,9 @@ pub(crate) fn is_dependency_file(path: &Path) -> bool {
 
 /// The stores for which a repository has a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stores(u8);
+pub struct StoreClients(u8);
 
-impl Stores {
+impl StoreClients {
     pub(crate) fn named_in(text: &[u8]) -> Self {
         static SEARCH: LazyLock<Option<(AhoCorasick, Vec<Store>)>> = LazyLock::new(|| {
             let all = CLIENTS.iter().flat_map(|(store, names)| names.iter().map(|name| (*name, *store)));

@@ -16,7 +16,7 @@ use super::{
 
 /// The reason to believe that a call reaches a helper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Evidence {
+pub(super) enum CallEvidence {
     /// The receiver has the helper's type, or the file imports the helper.
     Declaration,
     /// Only the names fit.
@@ -28,7 +28,7 @@ pub(super) struct Caller {
     /// The end of the called name.
     pub(super) end: usize,
     pub(super) arguments: Range<usize>,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: CallEvidence,
 }
 
 /// A type's name without the affixes that tell an interface from its implementation.
@@ -92,7 +92,9 @@ impl Helper {
         }
         let receiver = text.receiver(name.start).map(|receiver| text.text(receiver));
         let evidence = match receiver.as_deref() {
-            _ if self.usage == Usage::Query && names::words(&self.name).len() > 1 => Evidence::Declaration,
+            _ if self.usage == Usage::Query && names::words(&self.name).len() > 1 => {
+                CallEvidence::Declaration
+            }
             None => self.unqualified(codebase, file, name.start, false)?,
             Some("self" | "this" | "cls" | "static" | "super" | "parent" | "base" | "Self" | "class") => {
                 self.unqualified(codebase, file, name.start, true)?
@@ -109,18 +111,18 @@ impl Helper {
         file: FileId,
         at: usize,
         has_this: bool,
-    ) -> Option<Evidence> {
+    ) -> Option<CallEvidence> {
         let text = codebase.text(file);
         let has_implicit_this =
             matches!(text.language.family(), Language::Java | Language::CSharp | Language::Ruby);
         if self.owner.is_some() && !has_this && !has_implicit_this {
             // A function inside a method has that method's owner.
             let is_local = file == self.file && text.scope(self.function.at).definitions.len() > 1;
-            return is_local.then_some(Evidence::Declaration);
+            return is_local.then_some(CallEvidence::Declaration);
         }
         if file == self.file {
             let is_same_type = self.owner.is_none() || text.scope(at).owner == self.owner;
-            return (is_same_type || names::is_distinctive(&self.name)).then_some(Evidence::Declaration);
+            return (is_same_type || names::is_distinctive(&self.name)).then_some(CallEvidence::Declaration);
         }
         if !codebase.definitions_in(file, &self.name).is_empty() {
             return None;
@@ -132,14 +134,14 @@ impl Helper {
                     || names::words(&self.name).len() > 1 && codebase.mentions(file, owner)
             }
             None if text.language == Language::Go => {
-                return codebase.are_neighbours(file, self.file).then_some(Evidence::Declaration);
+                return codebase.are_neighbours(file, self.file).then_some(CallEvidence::Declaration);
             }
             None => !has_this && codebase.mentions(file, codebase.module(self.file)),
         };
-        is_imported.then_some(Evidence::Declaration).or_else(|| self.by_name(codebase, file))
+        is_imported.then_some(CallEvidence::Declaration).or_else(|| self.by_name(codebase, file))
     }
 
-    fn qualified(&self, codebase: &Codebase<'_>, file: FileId, receiver: &str) -> Option<Evidence> {
+    fn qualified(&self, codebase: &Codebase<'_>, file: FileId, receiver: &str) -> Option<CallEvidence> {
         static IN_PROCESS: LazyRegex = LazyLock::new(|| {
             compile(
                 r"\b(?:sync|threading|asyncio|multiprocessing)\.|Reentrant|Semaphore|Striped|AsyncLock|RwLock|(?i:file_?lock|\bflock)",
@@ -159,14 +161,14 @@ impl Helper {
             })
         };
         if is_own(receiver) && names::words(receiver).len() > 1 {
-            return Some(Evidence::Declaration);
+            return Some(CallEvidence::Declaration);
         }
         let declared = codebase.declared_as(file, receiver);
         if is_match(&IN_PROCESS, &declared) {
             return None;
         }
         if is_own(receiver) || declared.split(|c: char| !c.is_ascii_alphanumeric()).any(is_own) {
-            return Some(Evidence::Declaration);
+            return Some(CallEvidence::Declaration);
         }
         let definitions = codebase.definitions(file, &self.name);
         let mut others = definitions
@@ -187,24 +189,24 @@ impl Helper {
         let is_about_locks =
             names::mentions_lock(&self.name) || self.owner.as_deref().is_some_and(names::mentions_lock);
         (is_service && is_about_locks && self.owner.is_some())
-            .then_some(Evidence::Name)
+            .then_some(CallEvidence::Name)
             .or_else(|| self.by_name(codebase, file))
     }
 
     /// Accepts a name that only a lock function would have, or a compound name that nothing else has.
-    fn by_name(&self, codebase: &Codebase<'_>, file: FileId) -> Option<Evidence> {
+    fn by_name(&self, codebase: &Codebase<'_>, file: FileId) -> Option<CallEvidence> {
         let is_unique = || {
             names::words(self.name.trim_end_matches("Async")).len() > 1
                 && !names::mentions_lock(&self.name)
                 && normalized(&self.name) != "tryacquire"
                 && codebase.definitions(file, &self.name).iter().all(|other| other.file == self.file)
         };
-        (names::is_distinctive(&self.name) || is_unique()).then_some(Evidence::Name)
+        (names::is_distinctive(&self.name) || is_unique()).then_some(CallEvidence::Name)
     }
 }
 
 const fn declared(file: FileId, (end, arguments): (usize, Range<usize>)) -> Caller {
-    Caller { file, end, arguments, evidence: Evidence::Declaration }
+    Caller { file, end, arguments, evidence: CallEvidence::Declaration }
 }
 
 impl SourceText<'_> {

@@ -27,15 +27,15 @@ pub(super) struct Definition {
 }
 
 /// Search results by language family and word.
-pub(super) type Cache<T> = RefCell<HashMap<(Language, String), Rc<[T]>>>;
+pub(super) type SearchCache<T> = RefCell<HashMap<(Language, String), Rc<[T]>>>;
 
 /// Files are lexed when they are first needed, and most never are.
 pub(super) struct Codebase<'a> {
     pub(super) files: &'a [FileScan],
     texts: Vec<OnceCell<SourceText<'a>>>,
-    mentions: Cache<FileId>,
-    definitions: Cache<Definition>,
-    pub(super) shared_declarations: Cache<String>,
+    mentions: SearchCache<FileId>,
+    definitions: SearchCache<Definition>,
+    pub(super) shared_declarations: SearchCache<String>,
 }
 
 impl<'a> Codebase<'a> {
@@ -43,9 +43,9 @@ impl<'a> Codebase<'a> {
         Self {
             files,
             texts: files.iter().map(|_| OnceCell::new()).collect(),
-            mentions: Cache::default(),
-            definitions: Cache::default(),
-            shared_declarations: Cache::default(),
+            mentions: SearchCache::default(),
+            definitions: SearchCache::default(),
+            shared_declarations: SearchCache::default(),
         }
     }
 
@@ -79,7 +79,7 @@ impl<'a> Codebase<'a> {
 
     pub(super) fn cached<T>(
         &self,
-        cache: &Cache<T>,
+        cache: &SearchCache<T>,
         from: FileId,
         word: &str,
         search: impl FnOnce() -> Rc<[T]>,

@@ -13,7 +13,7 @@ use super::{
     lexer::SourceText,
     names,
     syntax::{LazyRegex, compile, is_match},
-    template::Template,
+    template::NameTemplate,
 };
 
 /// The way in which callers use a helper.
@@ -48,7 +48,7 @@ impl Helper {
         codebase: &Codebase<'_>,
         file: FileId,
         at: usize,
-        name: &Template,
+        name: &NameTemplate,
         configured: &[&str],
     ) -> Option<Self> {
         let text = codebase.text(file);
@@ -91,7 +91,7 @@ impl Helper {
     }
 
     /// Whether the callers choose the lock, as opposed to a helper for one lock or one family of keys.
-    pub(super) fn is_generic(&self, name: &Template) -> bool {
+    pub(super) fn is_generic(&self, name: &NameTemplate) -> bool {
         match self.usage {
             Usage::Call => passes_key(&self.function, name) || !name.is_specific() && has_key(&self.function),
             Usage::Query => !name.is_specific(),
@@ -105,19 +105,19 @@ fn has_key(function: &Function) -> bool {
 }
 
 /// Whether a parameter that is named like a key reaches the lock's name.
-fn passes_key(function: &Function, name: &Template) -> bool {
+fn passes_key(function: &Function, name: &NameTemplate) -> bool {
     function
         .parameters
         .iter()
         .any(|parameter| names::is_key(&parameter.name) && name.depends_on(&parameter.name))
 }
 
-fn depends_on_parameter(function: &Function, name: &Template) -> bool {
+fn depends_on_parameter(function: &Function, name: &NameTemplate) -> bool {
     function.parameters.iter().any(|parameter| name.depends_on(&parameter.name))
 }
 
 /// Whether a method belongs to an object that stands for one lock.
-fn is_keyed_by_constructor(method: &Function, owner: &str, name: &Template) -> bool {
+fn is_keyed_by_constructor(method: &Function, owner: &str, name: &NameTemplate) -> bool {
     let is_constructor =
         ["__init__", "initialize", "constructor", "__construct", owner].contains(&&*method.name);
     let has_own_key = depends_on_parameter(method, name) || has_key(method);
@@ -125,7 +125,7 @@ fn is_keyed_by_constructor(method: &Function, owner: &str, name: &Template) -> b
         || names::is_lock_type(owner) && (is_constructor || !has_own_key && !name_is_fixed(name))
 }
 
-fn name_is_fixed(name: &Template) -> bool {
+fn name_is_fixed(name: &NameTemplate) -> bool {
     name.is_specific() && name.sources().next().is_none()
 }
 
@@ -150,7 +150,7 @@ impl SourceText<'_> {
         self.language == Language::Go && memchr::memmem::find(results, b"func()").is_some()
     }
 
-    fn is_helper(&self, function: &Function, topic: &str, at: usize, name: &Template) -> bool {
+    fn is_helper(&self, function: &Function, topic: &str, at: usize, name: &NameTemplate) -> bool {
         static YIELD: LazyRegex = LazyLock::new(|| compile(r"\byield\b"));
         let yields = matches!(self.language, Language::Python | Language::Ruby)
             && is_match(&YIELD, &self.bare[function.body.clone()]);

@@ -29,7 +29,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 
-pub use advice::Stores;
+pub use advice::StoreClients;
 pub(crate) use advice::is_dependency_file;
 pub(crate) use files::kind_of;
 pub use files::{SourceKind, classify};

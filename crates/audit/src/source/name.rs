@@ -15,7 +15,7 @@ use super::{
     lexer::{IN_STRING, is_word},
     names,
     syntax::{LazyRegex, MAX_DISTANCE, compile, is_match, lossy},
-    template::{Part, Template, has_identifier},
+    template::{NameTemplate, Part, has_identifier},
 };
 
 /// The maximum number of expressions that are evaluated for one name. Definitions can be circular.
@@ -32,16 +32,16 @@ impl<'a> Evaluator<'a> {
         Self { codebase, steps: Cell::new(0) }
     }
 
-    pub(super) fn expression(&self, file: FileId, range: Range<usize>) -> Template {
+    pub(super) fn expression(&self, file: FileId, range: Range<usize>) -> NameTemplate {
         let text = self.codebase.text(file);
         if self.steps.replace(self.steps.get() + 1) >= MAX_STEPS {
-            return Template::variable(&text.text(range));
+            return NameTemplate::variable(&text.text(range));
         }
         let operands = text.split(range, if text.language == Language::Php { b'.' } else { b'+' });
-        Template(operands.into_iter().flat_map(|operand| self.operand(file, operand).0).collect())
+        NameTemplate(operands.into_iter().flat_map(|operand| self.operand(file, operand).0).collect())
     }
 
-    fn operand(&self, file: FileId, range: Range<usize>) -> Template {
+    fn operand(&self, file: FileId, range: Range<usize>) -> NameTemplate {
         static DECORATION: LazyRegex = LazyLock::new(|| {
             compile(concat!(
                 r"(?s)\A(?:[&*]|await |\((?:string|long|int)\) ?)*(.+?)",
@@ -64,18 +64,20 @@ impl<'a> Evaluator<'a> {
                 first.map(|first| self.expression(file, first)).unwrap_or_default()
             }
             _ if is_match(&LITERAL, bare) => self.literal(file, range),
-            [b'0'..=b'9', ..] | [b'-', b'0'..=b'9', ..] => Template::text(code.trim_end_matches(['L', 'n'])),
-            [b':', b'a'..=b'z', ..] => Template::text(&code[1..]),
+            [b'0'..=b'9', ..] | [b'-', b'0'..=b'9', ..] => {
+                NameTemplate::text(code.trim_end_matches(['L', 'n']))
+            }
+            [b':', b'a'..=b'z', ..] => NameTemplate::text(&code[1..]),
             _ if is_match(&PATH, bare) => self.reference(file, range.start, &code),
             _ => self
                 .formatted_constant(file, &range)
                 .or_else(|| self.call(file, range))
-                .unwrap_or_else(|| Template::variable(&code)),
+                .unwrap_or_else(|| NameTemplate::variable(&code)),
         }
     }
 
     /// A constant that holds a format string, with its arguments: `KEY % (a, b)` or `KEY.format(a, b)`.
-    fn formatted_constant(&self, file: FileId, range: &Range<usize>) -> Option<Template> {
+    fn formatted_constant(&self, file: FileId, range: &Range<usize>) -> Option<NameTemplate> {
         static FORMATTED: LazyRegex =
             LazyLock::new(|| compile(r"\A((?:\w+\.)*[A-Z][A-Z_0-9]+)(?:\.format(?:ted)?\(|\s*%\s*[(\[]?)"));
         let text = self.codebase.text(file);
@@ -87,13 +89,13 @@ impl<'a> Evaluator<'a> {
     }
 
     /// A string, with the arguments of a following `.format(…)` or `%`.
-    fn literal(&self, file: FileId, range: Range<usize>) -> Template {
+    fn literal(&self, file: FileId, range: Range<usize>) -> NameTemplate {
         static FORMAT: LazyRegex =
             LazyLock::new(|| compile(r#"\A["']+\s*(?:\.format(?:ted)?\(|%\s*[(\[]?)"#));
         let text = self.codebase.text(file);
         let Some(start) = memchr::memchr(IN_STRING, &text.bare[range.clone()]).map(|at| range.start + at)
         else {
-            return Template::default();
+            return NameTemplate::default();
         };
         let end = start + text.bare[start..range.end].iter().take_while(|byte| **byte == IN_STRING).count();
         let template = self.interpolate(file, start, &text.text(start..end));
@@ -105,14 +107,14 @@ impl<'a> Evaluator<'a> {
         self.format(file, template, &text.split(list, b','))
     }
 
-    fn format(&self, file: FileId, template: Template, arguments: &[Range<usize>]) -> Template {
+    fn format(&self, file: FileId, template: NameTemplate, arguments: &[Range<usize>]) -> NameTemplate {
         let arguments: Vec<_> =
             arguments.iter().map(|argument| self.expression(file, argument.clone())).collect();
         template.format(&arguments)
     }
 
     /// Resolves the expressions inside the contents of a string at `at`.
-    pub(super) fn interpolate(&self, file: FileId, at: usize, contents: &str) -> Template {
+    pub(super) fn interpolate(&self, file: FileId, at: usize, contents: &str) -> NameTemplate {
         static EMBEDDED: LazyRegex =
             LazyLock::new(|| compile(r"[$#]?\{([A-Za-z_$@][^{}]*)\}|\$([A-Za-z_]\w*(?:->\w+)?)"));
         let (mut parts, mut end) = (Vec::new(), 0);
@@ -125,11 +127,11 @@ impl<'a> Evaluator<'a> {
             end = all.end();
         }
         parts.push(Part::Text(lossy(&contents.as_bytes()[end..])));
-        Template(parts)
+        NameTemplate(parts)
     }
 
     /// A conversion, a formatting call, or a call of a function that builds a key.
-    fn call(&self, file: FileId, range: Range<usize>) -> Option<Template> {
+    fn call(&self, file: FileId, range: Range<usize>) -> Option<NameTemplate> {
         let text = self.codebase.text(file);
         let open = range.start + memchr::memchr(b'(', &text.bare[range.clone()])?;
         let list =
@@ -139,14 +141,14 @@ impl<'a> Evaluator<'a> {
         let first = || Some(self.expression(file, arguments.first()?.clone()));
         match normalized(&callee).as_str() {
             "format" | "sprintf" => Some(self.format(file, first()?, &arguments[1..])),
-            "nameof" => Some(Template::text(text.text(list))),
+            "nameof" => Some(NameTemplate::text(text.text(list))),
             "str" | "string" | "int" | "int32" | "int64" | "valueof" | "from" | "itoa" => first(),
             _ => {
                 let built = self.returned(file, &callee).map(|(function, template)| {
                     template.substitute(|source| self.argument(file, &list, &function, source))
                 });
                 // A hash of a name identifies the lock as well as the name does.
-                built.filter(Template::is_specific).or_else(|| {
+                built.filter(NameTemplate::is_specific).or_else(|| {
                     first().filter(|first| {
                         arguments.len() == 1
                             && first.is_specific()
@@ -164,7 +166,7 @@ impl<'a> Evaluator<'a> {
         list: &Range<usize>,
         function: &Function,
         source: &str,
-    ) -> Option<Template> {
+    ) -> Option<NameTemplate> {
         let parameters =
             function.parameters.iter().filter(|parameter| has_identifier(source, &parameter.name));
         let arguments =
@@ -173,7 +175,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// The result of the function that builds a key, if only one has this name.
-    fn returned(&self, file: FileId, name: &str) -> Option<(Function, Template)> {
+    fn returned(&self, file: FileId, name: &str) -> Option<(Function, NameTemplate)> {
         static RESULT: LazyRegex = LazyLock::new(|| compile(r"\breturn\s|\A\)[^\n{]*=>?\s*[^\s{>]"));
         if !names::words(name).iter().any(|word| ["key", "lock", "name"].contains(&word.as_str())) {
             return None;
@@ -193,8 +195,8 @@ impl<'a> Evaluator<'a> {
     }
 
     /// A variable, field or constant that is used at `at`.
-    fn reference(&self, file: FileId, at: usize, path: &str) -> Template {
-        let unknown = Template::variable(path);
+    fn reference(&self, file: FileId, at: usize, path: &str) -> NameTemplate {
+        let unknown = NameTemplate::variable(path);
         let mut segments =
             path.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).filter(|word| !word.is_empty());
         let (Some(name), qualifier) = (segments.next(), segments.next()) else { return unknown };
@@ -220,7 +222,7 @@ impl<'a> Evaluator<'a> {
             {
                 let value = self.expression(file, value);
                 let source = value.sources().collect::<Vec<_>>().join(" ");
-                let renamed = || Template(vec![Part::Variable { shown: name.to_owned(), source }]);
+                let renamed = || NameTemplate(vec![Part::Variable { shown: name.to_owned(), source }]);
                 return if value.is_specific() { value } else { renamed() };
             }
             if functions
@@ -235,7 +237,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// The value of a constant or field: in its own file, or else in the files that its qualifier names.
-    fn shared_value(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<Template> {
+    fn shared_value(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<NameTemplate> {
         let codebase = self.codebase;
         let qualifier = qualifier.filter(|word| !["self", "this", "cls", "static", "class"].contains(word));
         let is_capitalized = |word: &str| word.starts_with(|c: char| c.is_ascii_uppercase());
@@ -254,7 +256,7 @@ impl<'a> Evaluator<'a> {
             is_method
                 .then(|| self.returned(file, name))?
                 .map(|(_, value)| value)
-                .filter(Template::is_specific)
+                .filter(NameTemplate::is_specific)
         });
         if own.is_some()
             || !is_constant
@@ -281,7 +283,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// The specific value that a file gives to a constant, a field, an entry of an object or a Java enum.
-    fn value_in(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<Template> {
+    fn value_in(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<NameTemplate> {
         let text = self.codebase.text(file);
         let value = |at: usize| {
             let end = at + name.len();
@@ -299,11 +301,11 @@ impl<'a> Evaluator<'a> {
         let mut values: Vec<_> =
             text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).filter_map(value).collect();
         values.sort_by_key(|(is_other, _)| *is_other);
-        values.into_iter().map(|(_, value)| self.expression(file, value)).find(Template::is_specific)
+        values.into_iter().map(|(_, value)| self.expression(file, value)).find(NameTemplate::is_specific)
     }
 
     /// The name in an SQL function whose own name ends at `at`, or else the value that is bound to it.
-    pub(super) fn sql(&self, file: FileId, at: usize) -> Template {
+    pub(super) fn sql(&self, file: FileId, at: usize) -> NameTemplate {
         static QUOTED: LazyRegex = LazyLock::new(|| {
             compile(r"\A[\w(\s]*'([^']+)'[\s)]*(?:::\w+)?(?:,|\z)|@Resource\s*=\s*N?'([^']+)'")
         });
@@ -327,7 +329,7 @@ impl<'a> Evaluator<'a> {
             [b',' | b'+' | b'%', rest @ ..] | [b')', b',', rest @ ..] => {
                 text.expression(text.bare.len() - rest.len())
             }
-            _ => return Template::default(),
+            _ => return NameTemplate::default(),
         };
         // Named parameters come in an object.
         let fields =

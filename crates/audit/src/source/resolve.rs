@@ -10,8 +10,8 @@ use std::{
 use fencedlock_catalog::{findings::object::SourceLocation, systems::Argument};
 
 use super::{
-    advice::Stores,
-    callers::{Caller, Evidence},
+    advice::StoreClients,
+    callers::{CallEvidence, Caller},
     codebase::{Codebase, FileId},
     helpers::{Helper, Usage},
     label::MAX_OCCURRENCES,
@@ -21,7 +21,7 @@ use super::{
     scan::{FileScan, Match},
     site::{CallReference, LockApi, LockSite, SourceLocks},
     syntax::{LazyRegex, compile, is_match, lossy},
-    template::Template,
+    template::NameTemplate,
 };
 
 /// The maximum number of helpers between a site and its library.
@@ -47,7 +47,7 @@ struct Call {
     end: usize,
     api: LockApi,
     certainty: Certainty,
-    name: Template,
+    name: NameTemplate,
     label: Option<String>,
     /// The calls inside the helpers that it may reach. The first one determines `api` and `name`.
     reaches: Vec<CallId>,
@@ -102,8 +102,9 @@ pub fn resolve(files: &[FileScan]) -> SourceLocks {
     }
     let mut locks = resolver.finish();
     if !locks.sites.is_empty() {
-        locks.stores =
-            files.iter().fold(Stores::default(), |stores, file| stores.and(Stores::named_in(&file.text)));
+        locks.stores = files
+            .iter()
+            .fold(StoreClients::default(), |stores, file| stores.and(StoreClients::named_in(&file.text)));
     }
     locks
 }
@@ -143,17 +144,22 @@ impl Resolver<'_> {
         self.add(Call { label, ..self.call(file, *end, arguments, pattern.api.clone(), certainty, name) });
     }
 
-    fn name_of(&self, file: FileId, found: &Match) -> Template {
+    fn name_of(&self, file: FileId, found: &Match) -> NameTemplate {
         let (text, evaluator) = (self.codebase.text(file), Evaluator::new(self.codebase));
         let definition = &found.pattern.definition;
         if let Some(name) = &found.captured {
-            Template::text(name)
+            NameTemplate::text(name)
         } else if definition.sql {
             evaluator.sql(file, found.end)
         } else if let Some(argument) = text.argument(&found.arguments, &definition.name) {
             evaluator.expression(file, argument)
         } else {
-            definition.job.then(|| text.job_name(found.end)).flatten().map(Template::text).unwrap_or_default()
+            definition
+                .job
+                .then(|| text.job_name(found.end))
+                .flatten()
+                .map(NameTemplate::text)
+                .unwrap_or_default()
         }
     }
 
@@ -164,7 +170,7 @@ impl Resolver<'_> {
         arguments: &Range<usize>,
         api: LockApi,
         certainty: Certainty,
-        name: Template,
+        name: NameTemplate,
     ) -> Call {
         static RELEASE: LazyRegex = LazyLock::new(|| {
             compile(r"\A\)\s*(?:\.|->)(?i:(?:force_?)?(?:unlock|release)|(?:is_?)?locked|isHeld|remainTime)")
@@ -247,7 +253,7 @@ impl Resolver<'_> {
         }
         let known = &mut self.calls[known];
         let is_library = known.certainty == Certainty::Library && known.reaches.is_empty();
-        if is_library && (caller.evidence == Evidence::Name || is_weak) {
+        if is_library && (caller.evidence == CallEvidence::Name || is_weak) {
             return false;
         }
         if known.reaches.is_empty() && known.certainty != Certainty::Configured && !is_weak {
@@ -258,7 +264,7 @@ impl Resolver<'_> {
     }
 
     /// The name of a helper's lock at one of its calls.
-    fn bind(&self, helper: &Helper, name: &Template, caller: &Caller) -> Template {
+    fn bind(&self, helper: &Helper, name: &NameTemplate, caller: &Caller) -> NameTemplate {
         let evaluator = Evaluator::new(self.codebase);
         let parameters = &helper.function.parameters;
         if helper.usage == Usage::Call && parameters.iter().any(|parameter| name.depends_on(&parameter.name))
@@ -276,7 +282,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn likely_key(&self, caller: &Caller) -> Option<Template> {
+    fn likely_key(&self, caller: &Caller) -> Option<NameTemplate> {
         let (text, evaluator) = (self.codebase.text(caller.file), Evaluator::new(self.codebase));
         if let Some(named) = text.argument(&caller.arguments, &usual_arguments()[..2]) {
             return Some(evaluator.expression(caller.file, named));

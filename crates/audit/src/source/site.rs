@@ -13,7 +13,7 @@ use fencedlock_catalog::{
 use fencedlock_core::api::TokenKind;
 use serde_json::Value;
 
-use super::advice::Stores;
+use super::advice::StoreClients;
 
 /// The library and store behind a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl LockApi {
     }
 
     /// The steps that fence a critical lock of this kind.
-    pub(crate) fn how_to_fence(&self, stores: Stores) -> String {
+    pub(crate) fn how_to_fence(&self, stores: StoreClients) -> String {
         stores.how_to_fence(&self.store, self.token, self.risk)
     }
 }
@@ -48,7 +48,7 @@ pub struct SourceLocks {
     pub sites: Vec<LockSite>,
     /// The calls inside helpers, and releases. Baselines of earlier releases list them.
     pub internals: Vec<LockSite>,
-    pub(crate) stores: Stores,
+    pub(crate) stores: StoreClients,
 }
 
 /// Identifies a call in annotations and baselines. Line numbers change too often.
@@ -109,7 +109,7 @@ impl LockSite {
     }
 
     /// The finding that reports the site as undeclared.
-    pub fn finding(&self, stores: Stores) -> AuditFinding {
+    pub fn finding(&self, stores: StoreClients) -> AuditFinding {
         let lock =
             self.name.as_ref().map_or_else(|| "a lock".to_owned(), |name| format!("the lock {name:?}"));
         let message = format!(

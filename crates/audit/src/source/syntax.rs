@@ -34,7 +34,7 @@ fn first_group(pattern: &LazyRegex, line: &[u8], offset: usize) -> Option<Range<
 
 /// The function and type around a position.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Scope {
+pub(super) struct CodeScope {
     pub(super) function: Option<String>,
     pub(super) owner: Option<String>,
     /// The offset at which the function starts.
@@ -185,7 +185,7 @@ impl SourceText<'_> {
     }
 
     /// Finds the enclosing definitions by walking up to lines with less indentation.
-    pub(super) fn scope(&self, at: usize) -> Scope {
+    pub(super) fn scope(&self, at: usize) -> CodeScope {
         static OWNER: LazyRegex = LazyLock::new(|| {
             compile(concat!(
                 r"\b(?:class|module|object|trait|interface|impl(?:<.*?>)?(?:\s.*\sfor)?)\s+(?:\w+::)*(\w+)",
@@ -193,9 +193,9 @@ impl SourceText<'_> {
             ))
         });
         if self.language.is_queries() {
-            return Scope { function: self.query_name(at), ..Scope::default() };
+            return CodeScope { function: self.query_name(at), ..CodeScope::default() };
         }
-        let mut scope = Scope::default();
+        let mut scope = CodeScope::default();
         let mut depth = usize::MAX;
         let mut end = self.line_end(at);
         while scope.owner.is_none() && depth > 0 && at.saturating_sub(end) < MAX_DISTANCE {

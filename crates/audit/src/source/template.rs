@@ -18,7 +18,7 @@ pub(super) enum Part {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Template(pub(super) Vec<Part>);
+pub(crate) struct NameTemplate(pub(super) Vec<Part>);
 
 /// Whether an expression is written like a constant or the member of an enumeration.
 fn is_constant(expression: &str) -> bool {
@@ -35,7 +35,7 @@ pub(super) fn has_identifier(code: &str, name: &str) -> bool {
     code.split(|c: char| !u8::try_from(c).is_ok_and(is_word)).any(|word| word == name)
 }
 
-impl Template {
+impl NameTemplate {
     pub(crate) fn text(text: impl Into<String>) -> Self {
         Self(vec![Part::Text(text.into())])
     }

@@ -26,7 +26,7 @@ pub struct KnownController {
     #[serde(default)]
     pub exceptions: Vec<RequiredException>,
     /// How the names in `exceptions` depend on the name of its installation.
-    pub installation: Option<Installation>,
+    pub installation: Option<KnownInstallation>,
     /// What it writes before the election. Absent if its start-up code was not read.
     pub start: Option<Start>,
     /// Whether it rejoins the election without restarting, and therefore needs `reacquire: Allow`.
@@ -53,7 +53,7 @@ pub struct KnownController {
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct Installation {
+pub struct KnownInstallation {
     /// The ServiceAccount's name is the installation's, followed by this.
     account_suffix: String,
     /// The value for an account with another name.
@@ -129,7 +129,7 @@ impl KnownController {
         declared: &[WriteException],
     ) -> Vec<String> {
         let installation =
-            self.installation.as_ref().map_or("", |Installation { account_suffix, default }| {
+            self.installation.as_ref().map_or("", |KnownInstallation { account_suffix, default }| {
                 // An account from a manifest that was not rendered may be any text.
                 account
                     .strip_suffix(account_suffix.as_str())

@@ -50,13 +50,13 @@ impl Drop for SimulatedLoss {
 
 /// One hold of a lock, shared by the clones of its fence.
 #[derive(Debug)]
-pub(super) struct Hold {
+pub(super) struct TestHold {
     pub(super) name: String,
     key: String,
     is_lost: AtomicBool,
 }
 
-impl Hold {
+impl TestHold {
     pub(super) fn new(name: &str, key: &str) -> Self {
         Self { name: name.to_owned(), key: key.to_owned(), is_lost: AtomicBool::new(false) }
     }

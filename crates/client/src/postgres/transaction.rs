@@ -8,7 +8,7 @@ use tokio_postgres::{
     types::{ToSql, Type},
 };
 
-use super::{setting, testing::Hold};
+use super::{setting, testing::TestHold};
 
 /// The error of an application's lock.
 pub type LockError = Box<dyn Error + Send + Sync>;
@@ -75,7 +75,7 @@ impl From<tokio_postgres::Error> for FenceError {
 pub struct Fence {
     claim: String,
     /// `None` for a claim that was issued elsewhere.
-    hold: Option<Arc<Hold>>,
+    hold: Option<Arc<TestHold>>,
 }
 
 impl Fence {
@@ -86,7 +86,7 @@ impl Fence {
 
     /// With fencing off, `claim` is empty.
     fn held(name: &str, key: &str, claim: String) -> Self {
-        Self { claim, hold: Some(Arc::new(Hold::new(name, key))) }
+        Self { claim, hold: Some(Arc::new(TestHold::new(name, key))) }
     }
 
     /// Uses the claim that `fencedlock run` passed to this process, if any.

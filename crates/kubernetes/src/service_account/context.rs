@@ -26,9 +26,9 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{
-    eligibility::{self, Obstacle},
+    eligibility::{self, Ineligibility},
     enrolment::{self, Enrolment},
-    policy::{self, Installation},
+    policy::{self, InstallationId},
     role::{FenceRole, RoleError},
     shutdown::{DRAIN, Shutdown},
     state::{AccountFence, BoundaryVersion, FenceSettings},
@@ -129,10 +129,10 @@ impl SharedAccountState {
 }
 
 /// The installed parts of one account's guard.
-pub struct GuardObjects {
+pub struct InstalledParts {
     pub account: Enrolment,
     pub role: FenceRole,
-    pub installation: Installation,
+    pub installation: InstallationId,
 }
 
 /// The backend of a boundary of type ServiceAccount.
@@ -196,11 +196,11 @@ impl AccountGuard {
     }
 
     /// Reads the guard. `None` if the account is not enrolled for the lock.
-    pub async fn read(&self) -> Result<Option<GuardObjects>, StoreError> {
+    pub async fn read(&self) -> Result<Option<InstalledParts>, StoreError> {
         let Some(account) = self.enrolment().await? else { return Ok(None) };
         let role = FenceRole::read(&self.client, &account).await?;
         let installation = policy::inspect(&self.client, &account, self.mode).await?;
-        Ok(Some(GuardObjects { account, role, installation }))
+        Ok(Some(InstalledParts { account, role, installation }))
     }
 
     pub async fn lock(&self) -> Result<Option<FencedLock>, StoreError> {
@@ -213,7 +213,7 @@ impl AccountGuard {
         Ok(self.lock().await?.and_then(|lock| lock.status).unwrap_or_default())
     }
 
-    pub(super) fn not_enrolled(&self, pod_namespace: &str) -> Obstacle {
+    pub(super) fn not_enrolled(&self, pod_namespace: &str) -> Ineligibility {
         let message = format!(
             "the ServiceAccount is not enrolled for this lock: add {{serviceAccount: {pod_namespace}/{}, \
              lock: {}}} to the chart's guard.writers",
@@ -227,7 +227,7 @@ impl AccountGuard {
         &self,
         account: &Enrolment,
         pods: &[Pod],
-    ) -> Result<Option<Obstacle>, StoreError> {
+    ) -> Result<Option<Ineligibility>, StoreError> {
         eligibility::shared_account(&self.client, account, &self.boundary.namespace, pods).await
     }
 
@@ -243,7 +243,7 @@ impl AccountGuard {
     }
 
     /// Applies this boundary's settings to a fence and stores it, which also repairs an altered Role.
-    pub async fn apply(&self, guard: &mut GuardObjects, fence: &mut AccountFence) -> Result<(), RoleError> {
+    pub async fn apply(&self, guard: &mut InstalledParts, fence: &mut AccountFence) -> Result<(), RoleError> {
         if fence.boundary != self.boundary || fence.settings.mode.is_none() {
             // A stalled replica must not undo a deletion or a switch to Observe. The Role was read first, so
             // any later change of it fails the write.

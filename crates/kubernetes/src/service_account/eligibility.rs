@@ -16,10 +16,14 @@ use super::{enrolment::Enrolment, pods, workloads};
 use crate::objects::api_servers::api_error;
 
 /// A condition's reason and message.
-pub(super) type Obstacle = (&'static str, String);
+pub(super) type Ineligibility = (&'static str, String);
 
 /// Checks that the API server can attribute requests of the account to the owner's pod.
-pub(super) fn unidentified_owner(account: &Enrolment, pods: &[Pod], uid: Option<&str>) -> Option<Obstacle> {
+pub(super) fn unidentified_owner(
+    account: &Enrolment,
+    pods: &[Pod],
+    uid: Option<&str>,
+) -> Option<Ineligibility> {
     let Some(pod) = uid.and_then(|uid| pods::find(pods, uid)) else {
         let message = format!(
             "mode Enforce needs an owner that is a pod of ServiceAccount {}/{}: check the Lease's holder, \
@@ -43,7 +47,7 @@ pub(super) async fn shared_account(
     account: &Enrolment,
     lock_namespace: &str,
     pods: &[Pod],
-) -> Result<Option<Obstacle>, StoreError> {
+) -> Result<Option<Ineligibility>, StoreError> {
     let workloads: BTreeSet<_> = pods.iter().filter_map(workloads::of).collect();
     if workloads.len() > 1 {
         let message = format!(

@@ -15,8 +15,8 @@ use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 
 use super::{
     bypass,
-    context::{AccountGuard, GuardObjects, Milestone},
-    eligibility::{Obstacle, unidentified_owner},
+    context::{AccountGuard, InstalledParts, Milestone},
+    eligibility::{Ineligibility, unidentified_owner},
     pods, policy,
     probe::Unconfirmed,
     role::RoleError,
@@ -40,7 +40,7 @@ fn drain_assumptions(in_flight: InFlight) -> Option<String> {
 }
 
 /// Ends an examination with a finding that rules out a proof.
-fn unproven(mut report: Examination, (reason, message): Obstacle) -> Examination {
+fn unproven(mut report: Examination, (reason, message): Ineligibility) -> Examination {
     report.findings.end_early(finding::Obstacle::named(reason), message);
     Examination { voids_proof: true, ..report }
 }
@@ -129,7 +129,7 @@ impl AccountGuard {
     /// Brings the stored fence up to date with the spec and the pods. Returns it if it is now in effect.
     async fn maintain(
         &self,
-        guard: &mut GuardObjects,
+        guard: &mut InstalledParts,
         pods: &[Pod],
         request: &ExamineRequest,
     ) -> Result<Option<AccountFence>, RoleError> {
@@ -153,7 +153,7 @@ impl AccountGuard {
         Ok((!has_other_pod).then_some(fence))
     }
 
-    fn settling(&self) -> Obstacle {
+    fn settling(&self) -> Ineligibility {
         let message = format!(
             "the guard enforces, and the proof waits {} s for requests that were admitted earlier",
             self.drain_time().as_secs()
@@ -164,7 +164,7 @@ impl AccountGuard {
     /// Audits first, so that a report that keeps the last proof has all bypasses and limits.
     async fn audit_and_prove(
         &self,
-        guard: GuardObjects,
+        guard: InstalledParts,
         fence: AccountFence,
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
@@ -179,7 +179,7 @@ impl AccountGuard {
 
     async fn prove(
         &self,
-        mut guard: GuardObjects,
+        mut guard: InstalledParts,
         mut fence: AccountFence,
         mut report: Examination,
     ) -> Result<Examination, RoleError> {
@@ -216,7 +216,7 @@ impl AccountGuard {
 }
 
 /// Describes a Role that was edited, or deleted after an activation.
-fn role_defect(guard: &GuardObjects, request: &ExamineRequest) -> Option<String> {
+fn role_defect(guard: &InstalledParts, request: &ExamineRequest) -> Option<String> {
     let defect = match guard.role.version() {
         None if request.is_known => "is missing",
         Some(_) if !guard.role.is_intact() => "was changed",

@@ -9,8 +9,8 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use tokio::time::timeout;
 
 use super::{
-    context::{AccountGuard, GuardObjects, Milestone, event_id},
-    eligibility::{Obstacle, unidentified_owner},
+    context::{AccountGuard, InstalledParts, Milestone, event_id},
+    eligibility::{Ineligibility, unidentified_owner},
     pods,
     probe::{self, Confirmation, Unconfirmed},
     role::RoleError,
@@ -103,10 +103,10 @@ impl AccountGuard {
     /// The reason not to begin enforcing, or not to admit a new pod.
     async fn obstacle(
         &self,
-        guard: &GuardObjects,
+        guard: &InstalledParts,
         before: &AccountFence,
         owner: &Owner,
-    ) -> Result<Option<Obstacle>, StoreError> {
+    ) -> Result<Option<Ineligibility>, StoreError> {
         let is_known_pod = owner.pod_uid.is_some() && owner.pod_uid == before.pod;
         if self.mode == GuardMode::Observe || (before.enforces() && (is_known_pod || owner.holder.is_none()))
         {
@@ -127,7 +127,7 @@ impl AccountGuard {
     /// drain stays in the Role until an owner can be, so no status shows this epoch as activated.
     async fn close_without_successor(
         &self,
-        guard: &mut GuardObjects,
+        guard: &mut InstalledParts,
         mut fence: AccountFence,
         owner: &Owner,
     ) -> Result<(), RoleError> {
@@ -144,7 +144,7 @@ impl AccountGuard {
         Ok(())
     }
 
-    async fn confirm(&self, guard: &GuardObjects, fence: &AccountFence) -> Result<Confirmation, RoleError> {
+    async fn confirm(&self, guard: &InstalledParts, fence: &AccountFence) -> Result<Confirmation, RoleError> {
         let servers = timeout(CONFIRM_TIMEOUT, self.kubernetes.servers.connect(&self.client)).await;
         let confirmation = match servers.unwrap_or(Err(StoreError::TimedOut(CONFIRM_TIMEOUT))) {
             Ok(servers) => probe::confirm(&servers, &guard.account, &fence.revision(), CONFIRM_TIMEOUT).await,
@@ -161,7 +161,7 @@ impl AccountGuard {
     /// Starts the drain timer once the API servers refuse the former owners.
     async fn confirm_closure(
         &self,
-        guard: &GuardObjects,
+        guard: &InstalledParts,
         fence: &AccountFence,
         drain: &Drain,
     ) -> Result<Closure, RoleError> {
@@ -205,7 +205,7 @@ impl AccountGuard {
     /// Whether the API server has dropped the requests that the drain waits for.
     async fn has_ended_early(
         &self,
-        guard: &GuardObjects,
+        guard: &InstalledParts,
         fence: &AccountFence,
         drain: &Drain,
     ) -> Result<bool, StoreError> {

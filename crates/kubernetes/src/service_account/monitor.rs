@@ -23,7 +23,7 @@ use kube::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{context::AccountGuard, enrolment::Enrolment, pods, policy::Installation, shutdown, workloads};
+use super::{context::AccountGuard, enrolment::Enrolment, pods, policy::InstallationId, shutdown, workloads};
 
 /// The guard is polled, because a watch on a dead connection would hide a missing Role for too long.
 const POLL_INTERVAL: Duration = Duration::from_secs(4);
@@ -34,7 +34,7 @@ const LEASE_NAME_INTERVAL: Duration = Duration::from_mins(5);
 #[derive(Default, PartialEq, Eq)]
 struct GuardHealth {
     account: Option<Enrolment>,
-    installation: Option<Installation>,
+    installation: Option<InstallationId>,
     is_intact: bool,
     enforces: bool,
     /// Whether the fence waits for an examination: it is unsettled, or refuses a pod that has restarted.

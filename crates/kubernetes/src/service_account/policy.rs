@@ -21,7 +21,7 @@ const TEMPLATE: &str = include_str!("../../../../charts/fencedlock/files/writers
 const REMEDY: &str = "apply the chart again (helm upgrade)";
 
 /// An ID that changes when the policy or a binding is recreated, or a description of their defect.
-pub(crate) type Installation = Result<String, String>;
+pub(crate) type InstallationId = Result<String, String>;
 
 /// Identifies this version of the guard. Enrolling other accounts does not change it.
 pub(super) fn guard_hash() -> String {
@@ -37,7 +37,7 @@ pub(super) async fn inspect(
     client: &Client,
     enrolment: &Enrolment,
     mode: GuardMode,
-) -> Result<Installation, StoreError> {
+) -> Result<InstallationId, StoreError> {
     let name = policy_name(enrolment, mode);
     let mut objects = Vec::new();
     for resource in [
@@ -54,7 +54,7 @@ pub(super) async fn inspect(
     Ok(compare(&objects, enrolment, mode))
 }
 
-fn compare(objects: &[(String, DynamicObject)], enrolment: &Enrolment, mode: GuardMode) -> Installation {
+fn compare(objects: &[(String, DynamicObject)], enrolment: &Enrolment, mode: GuardMode) -> InstallationId {
     let user = enrolment.user();
     let accounts = objects
         .first()

@@ -16,7 +16,7 @@ use crate::{
     connection::{
         error::Result,
         privileges,
-        privileges::{DefinerRoutine, Object, Privileges},
+        privileges::{DefinerRoutine, PrivilegeTarget, Privileges},
         quote::{QualifiedName, literal},
         session::Session,
     },
@@ -56,10 +56,10 @@ const ADMINISTRATION: [&str; 12] = [
     "REPLICATION_SLAVE_ADMIN",
 ];
 /// The privileges that control every guard of a server, each list with its object and that object's name.
-pub(crate) const GUARD_CONTROL: [(Object<'static>, &[&str], &str); 3] = [
-    (Object::Server, &ADMINISTRATION, "the server"),
-    (Object::AnythingIn("mysql"), &WRITES, "the grant tables"),
-    (Object::AnythingIn(SCHEMA), &GUARD_CHANGES, "the guard's schema fencedlock"),
+pub(crate) const GUARD_CONTROL: [(PrivilegeTarget<'static>, &[&str], &str); 3] = [
+    (PrivilegeTarget::Server, &ADMINISTRATION, "the server"),
+    (PrivilegeTarget::AnythingIn("mysql"), &WRITES, "the grant tables"),
+    (PrivilegeTarget::AnythingIn(SCHEMA), &GUARD_CHANGES, "the guard's schema fencedlock"),
 ];
 /// The login of every scheduled event, whoever defined it.
 const EVENT_SCHEDULER: &str = "event_scheduler";
@@ -85,7 +85,7 @@ impl AuditResults {
 }
 
 /// The catalogue's facts about one boundary. Examinations and checks both read and evaluate them.
-pub(crate) struct Audit<'a> {
+pub(crate) struct CatalogueFacts<'a> {
     spec: &'a MySqlBoundary,
     privileges: &'a Privileges,
     operator: String,
@@ -97,7 +97,7 @@ pub(crate) struct Audit<'a> {
     pub(crate) is_partial: bool,
 }
 
-impl<'a> Audit<'a> {
+impl<'a> CatalogueFacts<'a> {
     pub(crate) async fn read(
         session: &mut Session,
         spec: &'a MySqlBoundary,
@@ -218,7 +218,7 @@ impl<'a> Audit<'a> {
     }
 
     fn may_write(&self, user: &str) -> bool {
-        self.tables.iter().any(|table| self.privileges.has_any(user, Object::Table(table), &WRITES))
+        self.tables.iter().any(|table| self.privileges.has_any(user, PrivilegeTarget::Table(table), &WRITES))
     }
 
     /// The privileges with which a user can change the fence or gain any privilege, each with its holder.
@@ -232,7 +232,7 @@ impl<'a> Audit<'a> {
 
     fn table_changes<'b>(&'b self, user: &'b str) -> Vec<(&'b str, String)> {
         let found = self.tables.iter().flat_map(|table| {
-            let held = self.privileges.find(user, Object::Table(table), &TABLE_DDL).into_iter();
+            let held = self.privileges.find(user, PrivilegeTarget::Table(table), &TABLE_DDL).into_iter();
             held.map(move |(via, privilege)| (via, format!("has {privilege} on table {table}")))
         });
         found.collect()
@@ -244,7 +244,7 @@ impl<'a> Audit<'a> {
             return Vec::new();
         }
         let description = format!("has EVENT while {EVENT_SCHEDULER} is in sharedWith");
-        let held = self.privileges.find(user, Object::AnySchema, &["EVENT"]).into_iter();
+        let held = self.privileges.find(user, PrivilegeTarget::AnySchema, &["EVENT"]).into_iter();
         held.map(|(via, _)| (via, description.clone())).collect()
     }
 
@@ -269,7 +269,10 @@ impl<'a> Audit<'a> {
         ancestors: &BTreeMap<&QualifiedName, &QualifiedName>,
     ) -> Vec<(&'b str, String)> {
         let found = ancestors.iter().flat_map(|(ancestor, guarded)| {
-            let held = self.privileges.find(user, Object::Table(ancestor), &["DELETE", "UPDATE"]).into_iter();
+            let held = self
+                .privileges
+                .find(user, PrivilegeTarget::Table(ancestor), &["DELETE", "UPDATE"])
+                .into_iter();
             held.map(move |(via, privilege)| {
                 (via, format!("has {privilege} on undeclared table {ancestor}, which cascades to {guarded}"))
             })
@@ -282,7 +285,7 @@ impl<'a> Audit<'a> {
         let gains_ddl = (is_writer || !is_sharing) && self.table_changes(user).is_empty();
         let is_bypass = |routine: &&DefinerRoutine| {
             routine.definer != user
-                && self.privileges.has_any(user, Object::Routine(&routine.name), &["EXECUTE"])
+                && self.privileges.has_any(user, PrivilegeTarget::Routine(&routine.name), &["EXECUTE"])
                 && (!self.guard_changes(&routine.definer).is_empty()
                     || routine.is_procedure && gains_ddl && !self.table_changes(&routine.definer).is_empty())
         };
@@ -327,8 +330,9 @@ fn refused_logins(
     operator: &str,
     tables: &[&QualifiedName],
 ) -> RefusedLogins {
-    let may_write =
-        |user: &str| tables.iter().any(|table| privileges.has_any(user, Object::Table(table), &WRITES));
+    let may_write = |user: &str| {
+        tables.iter().any(|table| privileges.has_any(user, PrivilegeTarget::Table(table), &WRITES))
+    };
     let is_administrator = |user: &str| {
         BUILT_IN_USERS.contains(&user)
             || spec.exempt_users.iter().any(|exempt| exempt.user == user)

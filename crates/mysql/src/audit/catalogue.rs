@@ -11,7 +11,7 @@ use super::{
 };
 use crate::connection::{
     error::Error,
-    privileges::{Object, Privileges},
+    privileges::{PrivilegeTarget, Privileges},
     quote::QualifiedName,
     session::{Row, Session},
     url,
@@ -24,7 +24,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         .await
         .map_err(|error| if error.is_denied() { unprivileged() } else { error })?;
     // The server hides other tables without an error.
-    if !privileges.has_any(&session.login, Object::Server, &["SELECT", "REFERENCES"]) {
+    if !privileges.has_any(&session.login, PrivilegeTarget::Server, &["SELECT", "REFERENCES"]) {
         return Err(unprivileged().into());
     }
     let is_built_in = |user: &str| BUILT_IN_USERS.contains(&user);
@@ -40,7 +40,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let roles: Vec<_> = privileges.users.iter().map(role).collect();
     let holders = |table: &QualifiedName, wanted: &[&'static str]| {
         let holds = |role: &&Role| {
-            !role.is_administrator && privileges.has_any(&role.name, Object::Table(table), wanted)
+            !role.is_administrator && privileges.has_any(&role.name, PrivilegeTarget::Table(table), wanted)
         };
         roles.iter().filter(holds).map(|role| role.name.clone()).collect()
     };

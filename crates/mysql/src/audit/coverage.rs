@@ -16,7 +16,7 @@ use crate::{
         error::Result,
         own_grants::OwnGrants,
         privileges,
-        privileges::{DefinerRoutine, Object, Privileges},
+        privileges::{DefinerRoutine, PrivilegeTarget, Privileges},
         quote::{QualifiedName, literal},
         session::Session,
     },
@@ -108,13 +108,13 @@ pub(crate) async fn digest(
     let conditions: Vec<_> = schemas
         .iter()
         .map(|row| row.text(0))
-        .filter(|schema| may_change(privileges, writers, Object::AnythingIn(schema)))
+        .filter(|schema| may_change(privileges, writers, PrivilegeTarget::AnythingIn(schema)))
         .map(|schema| format!("table_schema = {}", literal(&schema)))
         .collect();
     Ok(fingerprint(Candidates::read(session, &conditions).await?.targets(privileges, writers)))
 }
 
-fn may_change(privileges: &Privileges, writers: &[String], object: Object<'_>) -> bool {
+fn may_change(privileges: &Privileges, writers: &[String], object: PrivilegeTarget<'_>) -> bool {
     let has_any = |wanted: &[_]| writers.iter().any(|writer| privileges.has_any(writer, object, wanted));
     has_any(&WRITES) || has_any(&["DROP", "ALTER"])
 }
@@ -134,10 +134,11 @@ impl Candidates {
 
     fn targets(&self, privileges: &Privileges, writers: &[String]) -> Targets<'_> {
         let is_writable =
-            |relation: &&QualifiedName| may_change(privileges, writers, Object::Table(relation));
+            |relation: &&QualifiedName| may_change(privileges, writers, PrivilegeTarget::Table(relation));
         let lends_privileges = |routine: &&DefinerRoutine| {
-            let may_call =
-                |writer: &String| privileges.has_any(writer, Object::Routine(&routine.name), &["EXECUTE"]);
+            let may_call = |writer: &String| {
+                privileges.has_any(writer, PrivilegeTarget::Routine(&routine.name), &["EXECUTE"])
+            };
             !writers.contains(&routine.definer) && writers.iter().any(may_call)
         };
         Targets {

@@ -40,7 +40,7 @@ const COLUMNS: [(&str, &str); 15] = [
 
 /// What a privilege is needed on.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Object<'a> {
+pub(crate) enum PrivilegeTarget<'a> {
     Server,
     /// At least one schema.
     AnySchema,
@@ -61,18 +61,19 @@ enum Level {
 }
 
 impl Level {
-    fn applies_to(&self, object: Object<'_>) -> bool {
+    fn applies_to(&self, object: PrivilegeTarget<'_>) -> bool {
         let is_same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
         match (self, object) {
-            (Self::Global, _) | (Self::Schema(_), Object::AnySchema) => true,
-            (Self::Schema(pattern), Object::AnythingIn(schema)) => like(pattern, schema),
-            (Self::Schema(pattern), Object::Table(name) | Object::Routine(name)) => {
+            (Self::Global, _) | (Self::Schema(_), PrivilegeTarget::AnySchema) => true,
+            (Self::Schema(pattern), PrivilegeTarget::AnythingIn(schema)) => like(pattern, schema),
+            (Self::Schema(pattern), PrivilegeTarget::Table(name) | PrivilegeTarget::Routine(name)) => {
                 like(pattern, &name.schema)
             }
-            (Self::Table(own) | Self::Routine(own), Object::AnythingIn(schema)) => {
+            (Self::Table(own) | Self::Routine(own), PrivilegeTarget::AnythingIn(schema)) => {
                 is_same(&own.schema, schema)
             }
-            (Self::Table(own), Object::Table(name)) | (Self::Routine(own), Object::Routine(name)) => {
+            (Self::Table(own), PrivilegeTarget::Table(name))
+            | (Self::Routine(own), PrivilegeTarget::Routine(name)) => {
                 is_same(&own.schema, &name.schema) && is_same(&own.name, &name.name)
             }
             _ => false,
@@ -146,7 +147,7 @@ impl Privileges {
     }
 
     /// Whether a user has a privilege without a role.
-    pub(crate) fn has_itself(&self, user: &str, object: Object<'_>, privilege: &str) -> bool {
+    pub(crate) fn has_itself(&self, user: &str, object: PrivilegeTarget<'_>, privilege: &str) -> bool {
         let mut grants = self.grants.get(user).into_iter().flatten();
         grants.any(|(level, privileges)| privileges.contains(privilege) && level.applies_to(object))
     }
@@ -155,7 +156,7 @@ impl Privileges {
     pub(crate) fn find<'a>(
         &'a self,
         user: &'a str,
-        object: Object<'_>,
+        object: PrivilegeTarget<'_>,
         wanted: &[&'static str],
     ) -> Vec<(&'a str, &'static str)> {
         let mut holders = vec![user, PUBLIC];
@@ -172,7 +173,7 @@ impl Privileges {
         holders.into_iter().filter_map(|holder| Some((holder, *held(holder)?))).collect()
     }
 
-    pub(crate) fn has_any(&self, user: &str, object: Object<'_>, wanted: &[&'static str]) -> bool {
+    pub(crate) fn has_any(&self, user: &str, object: PrivilegeTarget<'_>, wanted: &[&'static str]) -> bool {
         !self.find(user, object, wanted).is_empty()
     }
 }

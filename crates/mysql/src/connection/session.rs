@@ -69,20 +69,20 @@ impl Row {
 
 /// The result of a query of the catalogue.
 #[derive(Clone)]
-pub(crate) struct Listing<T> {
+pub(crate) struct CatalogueRows<T> {
     pub items: Vec<T>,
     /// Whether the server skipped a table.
     pub(crate) is_partial: bool,
 }
 
-impl<T> Listing<T> {
+impl<T> CatalogueRows<T> {
     pub(crate) fn complete(self) -> Result<Vec<T>> {
         if self.is_partial { Err(Error::catalogue_busy()) } else { Ok(self.items) }
     }
 }
 
 /// The results of queries, by their text.
-pub(crate) type Results = HashMap<String, Result<Listing<Row>>>;
+pub(crate) type Results = HashMap<String, Result<CatalogueRows<Row>>>;
 
 pub(crate) struct Session {
     connection: Option<MySqlConnection>,
@@ -148,7 +148,7 @@ impl Session {
 
     /// Runs one query of `information_schema`. MariaDB skips a table that DDL has locked exclusively, with only
     /// a warning: after `lock_wait_timeout`, or at once if the session holds a named lock.
-    pub(crate) async fn list(&mut self, sql: &str) -> Result<Listing<Row>> {
+    pub(crate) async fn list(&mut self, sql: &str) -> Result<CatalogueRows<Row>> {
         self.fetch_once(sql, self.flavor == Flavor::MariaDb).await
     }
 
@@ -166,7 +166,7 @@ impl Session {
         !self.is_broken
     }
 
-    async fn fetch_once(&mut self, sql: &str, may_skip_tables: bool) -> Result<Listing<Row>> {
+    async fn fetch_once(&mut self, sql: &str, may_skip_tables: bool) -> Result<CatalogueRows<Row>> {
         if let Some(results) = &mut self.results {
             if let Some(result) = results.get(sql) {
                 return result.clone();
@@ -181,13 +181,13 @@ impl Session {
         result
     }
 
-    async fn fetch_listing(&mut self, sql: &str, may_skip_tables: bool) -> Result<Listing<Row>> {
+    async fn fetch_listing(&mut self, sql: &str, may_skip_tables: bool) -> Result<CatalogueRows<Row>> {
         let items = self.fetch(sql).await?;
         let is_skip = |warning: &Row| {
             matches!(u16::try_from(warning.number(1)), Ok(LOCK_WAIT_TIMEOUT | DEADLOCK | TABLE_SKIPPED))
         };
         let is_partial = may_skip_tables && self.fetch("show warnings").await?.iter().any(is_skip);
-        Ok(Listing { items, is_partial })
+        Ok(CatalogueRows { items, is_partial })
     }
 
     async fn fetch(&mut self, sql: &str) -> Result<Vec<Row>> {

@@ -14,12 +14,12 @@ pub(crate) struct Snapshot {
     /// A digest of everything whose change calls for an examination at once.
     pub(crate) digest: String,
     /// `None` if the server refused the check.
-    pub(crate) guard: Option<GuardState>,
+    pub(crate) guard: Option<TrackedGuard>,
     pub(crate) indicators: Indicators,
 }
 
 #[derive(Clone, Copy, Default)]
-pub(crate) struct GuardState {
+pub(crate) struct TrackedGuard {
     pub(crate) is_installed: bool,
     /// Whether a declared table is missing, or a part of the guard was changed.
     pub(crate) is_damaged: bool,
@@ -67,14 +67,14 @@ pub(crate) struct Audited {
 #[derive(Default)]
 struct Found {
     /// From the last check or examination.
-    guard: Option<GuardState>,
+    guard: Option<TrackedGuard>,
     /// Whether a check has found a new fault, and no examination has started since.
     has_fault: bool,
 }
 
 impl Tracker {
     /// The guard as the last check or examination has read it.
-    pub(crate) fn guard(&self) -> Option<GuardState> {
+    pub(crate) fn guard(&self) -> Option<TrackedGuard> {
         self.found.borrow().guard
     }
 

@@ -20,7 +20,7 @@ use super::{
 use crate::connection::{
     error::{KILL_DENIED, Result, UNKNOWN_ROUTINE, UNKNOWN_SESSION},
     own_grants::{GLOBAL, OwnGrants},
-    privileges::{Object, Privileges},
+    privileges::{PrivilegeTarget, Privileges},
     quote::QualifiedName,
     server::Server,
     session::{Flavor, Session},
@@ -156,7 +156,7 @@ async fn has_written(context: &Context, session: &mut Session, blocker: &Blocker
         return Ok(true);
     }
     let fences = QualifiedName::new(SCHEMA, if context.template.has_keys { "key_fences" } else { "fences" });
-    Ok(!Privileges::read(session).await?.has_any(user, Object::Table(&fences), &["SELECT"]))
+    Ok(!Privileges::read(session).await?.has_any(user, PrivilegeTarget::Table(&fences), &["SELECT"]))
 }
 
 async fn terminate(context: &Context, session: &mut Session, blockers: &[Blocker]) -> Result<()> {
@@ -207,7 +207,8 @@ pub(crate) async fn cannot_terminate(
         || own.has("SUPER", GLOBAL)
         || may_call && !session.query(exists).await?.is_empty();
     let mut writers = context.spec.writer_users.iter();
-    let protected = writers.find(|writer| privileges.has_any(writer, Object::Server, &["SYSTEM_USER"]));
+    let protected =
+        writers.find(|writer| privileges.has_any(writer, PrivilegeTarget::Server, &["SYSTEM_USER"]));
     Ok(Some(if is_mysql && !server.has_performance_schema() {
         "performance_schema is off, so the operator cannot find a stalled owner: turn it on, and restart the server"
             .to_owned()

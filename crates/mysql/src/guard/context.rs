@@ -15,7 +15,7 @@ use crate::connection::{
 
 /// The state that outlives a backend.
 #[derive(Clone, Default)]
-pub struct SharedState {
+pub struct BoundaryState {
     pub blocked: BlockedActivations,
     pub servers: Arc<PerConnector<SharedServer>>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Context {
     pub template: Template,
     pub uid: String,
     pub generation: i64,
-    pub shared: SharedState,
+    pub shared: BoundaryState,
     pub server: Arc<SharedServer>,
 }
 

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::connection::{
     error::{Error, Result},
-    privileges::{Object, Privileges, user_of},
+    privileges::{PrivilegeTarget, Privileges, user_of},
     quote::{QualifiedName, identifier},
     session::Session,
 };
@@ -200,10 +200,10 @@ async fn allow_takes(
     // MariaDB's roles have no host.
     for row in session.query("select user, host from mysql.user where length(host) > 0").await? {
         let (user, host) = (row.text(0), row.text(1));
-        let may_write = tables
-            .iter()
-            .any(|table| privileges.has_any(&user, Object::Table(table), &["INSERT", "UPDATE", "DELETE"]));
-        if may_write && !privileges.has_any(&user, Object::Routine(&take), &["EXECUTE"]) {
+        let may_write = tables.iter().any(|table| {
+            privileges.has_any(&user, PrivilegeTarget::Table(table), &["INSERT", "UPDATE", "DELETE"])
+        });
+        if may_write && !privileges.has_any(&user, PrivilegeTarget::Routine(&take), &["EXECUTE"]) {
             session
                 .run(&format!("grant execute on {SCHEMA}.* to {}@{}", identifier(&user), identifier(&host)))
                 .await?;

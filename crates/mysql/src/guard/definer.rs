@@ -16,7 +16,7 @@ use super::{
 use crate::connection::{
     error::Result,
     own_grants::{GLOBAL, OwnGrants},
-    privileges::{Object, Privileges, user_of},
+    privileges::{PrivilegeTarget, Privileges, user_of},
     quote::QualifiedName,
     session::{Flavor, Session},
 };
@@ -100,12 +100,12 @@ impl Definers {
             return Some(format!("{account:?}, which does not exist"));
         }
         let lacks = |object, privilege| !self.privileges.has_any(user, object, &[privilege]);
-        if table.is_some_and(|table| lacks(Object::Table(table), "TRIGGER")) {
+        if table.is_some_and(|table| lacks(PrivilegeTarget::Table(table), "TRIGGER")) {
             return Some(format!("{account:?}, which lacks TRIGGER on that table"));
         }
         // A trigger updates nothing.
         let mut needed = NEEDED_IN_SCHEMA.into_iter().filter(|name| table.is_none() || *name != "UPDATE");
-        let missing = needed.find(|privilege| lacks(Object::AnythingIn(SCHEMA), privilege))?;
+        let missing = needed.find(|privilege| lacks(PrivilegeTarget::AnythingIn(SCHEMA), privilege))?;
         Some(format!("{account:?}, which lacks {missing} on schema {SCHEMA}"))
     }
 
@@ -148,7 +148,11 @@ impl Definers {
     /// Whether a user may take keys only through a grant on the procedure itself, which MySQL deletes with it.
     pub(crate) fn has_grants_on_procedures(&self) -> bool {
         let may_call = |user: &str, name: &str| {
-            self.privileges.has_any(user, Object::Routine(&QualifiedName::new(SCHEMA, name)), &["EXECUTE"])
+            self.privileges.has_any(
+                user,
+                PrivilegeTarget::Routine(&QualifiedName::new(SCHEMA, name)),
+                &["EXECUTE"],
+            )
         };
         // No routine has an empty name, so only a grant on the schema covers it.
         self.flavor == Flavor::MySql

@@ -28,7 +28,7 @@ pub(crate) const SCHEMA_LOCK: &str = "fencedlock schema";
 
 /// The part of a guard to install.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scope<'a> {
+pub(crate) enum InstallScope<'a> {
     /// What a grant must wait for. That excludes an upgrade, the canary and tables that a wildcard has newly matched.
     Activation,
     Everything(&'a DefinerPlan),
@@ -48,7 +48,7 @@ pub(crate) fn create_rows(template: &Template) -> String {
 pub(crate) async fn install(
     context: &Context,
     session: &mut Session,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     owner: Option<&Owner>,
 ) -> Result<Option<Activation>> {
     let lock = context.template.install_lock();
@@ -60,11 +60,11 @@ pub(crate) async fn install(
 async fn install_locked(
     context: &Context,
     session: &mut Session,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     owner: Option<&Owner>,
 ) -> Result<Option<Activation>> {
     let mut installed = context.read(session).await?;
-    let is_everything = scope != Scope::Activation;
+    let is_everything = scope != InstallScope::Activation;
     let context = &if is_everything { context.clone() } else { context.as_installed(&installed) };
     let template = &context.template;
     context.require_current(&installed).await?;
@@ -80,12 +80,12 @@ async fn install_locked(
     }
     let adds_triggers = installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
     let definer = match scope {
-        Scope::Everything(plan) => {
+        InstallScope::Everything(plan) => {
             plan.mark_outdated(&mut installed);
             plan.definer
         }
-        Scope::Activation if adds_triggers => Definers::choose(session, &installed).await?,
-        Scope::Activation => Definer::Login,
+        InstallScope::Activation if adds_triggers => Definers::choose(session, &installed).await?,
+        InstallScope::Activation => Definer::Login,
     };
     let row = prepare_rows(context, session, &installed).await?;
     let mut record = begin_record(context, session, &installed, &row).await?;
@@ -98,12 +98,15 @@ async fn install_locked(
         })?;
     }
     // An examination moves the fence only if a new trigger or a removal would otherwise refuse the owner.
-    let outcome = match owner.filter(|_| scope == Scope::Activation || adds_triggers || row.is_closed()) {
-        Some(owner) => Some(activate::move_fence(context, session, owner).await?),
-        None => None,
-    };
+    let outcome =
+        match owner.filter(|_| scope == InstallScope::Activation || adds_triggers || row.is_closed()) {
+            Some(owner) => Some(activate::move_fence(context, session, owner).await?),
+            None => None,
+        };
     match (&outcome, scope) {
-        (Some(Activation::Blocked(_) | Activation::Superseded(_)), Scope::Activation) => return Ok(outcome),
+        (Some(Activation::Blocked(_) | Activation::Superseded(_)), InstallScope::Activation) => {
+            return Ok(outcome);
+        }
         (Some(Activation::Blocked(by)), _) => {
             return Err(StoreError::unreachable(format!("the fence is blocked by {by}")).into());
         }
@@ -120,7 +123,7 @@ async fn install_locked(
         routines::drop_unused(session, template, &installed).await?;
     }
     // Last, so that the triggers of an earlier declaration refuse no write that this one admits.
-    if scope == Scope::Activation
+    if scope == InstallScope::Activation
         && template.mode == GuardMode::Enforce
         // Not `installed.is_open`: an interrupted removal leaves the opening of a guard that is in use again now.
         && is_open(session, template).await?
@@ -225,7 +228,7 @@ async fn guard_tables(
     context: &Context,
     session: &mut Session,
     installed: &Installed,
-    (scope, definer): (Scope<'_>, Definer),
+    (scope, definer): (InstallScope<'_>, Definer),
     record: &mut Record,
 ) -> Result<()> {
     let template = &context.template;
@@ -234,7 +237,7 @@ async fn guard_tables(
     }
     let was_guarded = record.tables.clone();
     let is_due = |table: &&Table| {
-        scope != Scope::Activation
+        scope != InstallScope::Activation
             || !table.is_by_wildcard
             || was_guarded.contains(&table.name)
             || installed.triggers_on(&table.name).iter().any(|trigger| trigger.belongs_to(template))
@@ -244,12 +247,12 @@ async fn guard_tables(
     let mut has_check = false;
     for Table { name, .. } in installed.tables.iter().filter(is_due) {
         // A takeover does not wait for the upgrade, which may need an administrator.
-        if scope == Scope::Activation && installed.needs_upgrade(template, name) {
+        if scope == InstallScope::Activation && installed.needs_upgrade(template, name) {
             is_upgraded = false;
             continue;
         }
         // Nor does it wait for the new triggers of a renamed table.
-        if scope == Scope::Activation
+        if scope == InstallScope::Activation
             && !installed.is_current(template, name)
             && installed.is_in_force(template, name)
         {
@@ -289,7 +292,7 @@ async fn guard_tables(
     if is_upgraded && !installed.is_partial {
         record.digest = template.digest();
     }
-    if scope != Scope::Activation {
+    if scope != InstallScope::Activation {
         release_tables(context, session, installed, record).await?;
     }
     Ok(())

@@ -16,7 +16,7 @@ use super::template::{
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
     quote::{QualifiedName, list, literal},
-    session::{Flavor, Listing, Row, Session},
+    session::{CatalogueRows, Flavor, Row, Session},
 };
 
 /// Precedes a fence's claim until the former owner's prepared transactions have ended. No writer's claim
@@ -144,7 +144,7 @@ pub(crate) struct Trigger {
 
 impl Trigger {
     /// Reads the triggers that match a condition. The server shows those on which the user has TRIGGER.
-    pub(crate) async fn read(session: &mut Session, condition: &str) -> Result<Listing<Self>> {
+    pub(crate) async fn read(session: &mut Session, condition: &str) -> Result<CatalogueRows<Self>> {
         let sql = format!(
             "select event_object_schema, event_object_table, action_order, trigger_name, event_manipulation, \
              action_timing = 'BEFORE', action_statement, definer, created from information_schema.triggers \
@@ -160,8 +160,8 @@ impl Trigger {
             definer: row.text(7),
             created_at: row.text(8),
         };
-        let Listing { items, is_partial } = session.list(&sql).await?;
-        Ok(Listing { items: items.iter().map(trigger).collect(), is_partial })
+        let CatalogueRows { items, is_partial } = session.list(&sql).await?;
+        Ok(CatalogueRows { items: items.iter().map(trigger).collect(), is_partial })
     }
 
     pub(crate) fn belongs_to(&self, template: &Template) -> bool {
@@ -303,7 +303,7 @@ impl Installed {
         Ok(installed)
     }
 
-    fn accept<T>(&mut self, listing: Listing<T>) -> Vec<T> {
+    fn accept<T>(&mut self, listing: CatalogueRows<T>) -> Vec<T> {
         self.is_partial |= listing.is_partial;
         listing.items
     }

@@ -11,7 +11,7 @@ use super::{
 use crate::connection::{
     error::{Error, Result},
     own_grants::{GLOBAL, OwnGrants},
-    privileges::{Object, Privileges},
+    privileges::{PrivilegeTarget, Privileges},
     quote::{QualifiedName, list},
     session::Session,
 };
@@ -36,7 +36,8 @@ pub(crate) async fn require_visible(
         Err(error) if error.is_denied() => Privileges::default(),
         privileges => privileges?,
     };
-    let is_hidden = |table: &&_| !privileges.has_itself(&session.login, Object::Table(table), "TRIGGER");
+    let is_hidden =
+        |table: &&_| !privileges.has_itself(&session.login, PrivilegeTarget::Table(table), "TRIGGER");
     unseen.into_iter().find(is_hidden).map_or(Ok(()), |table| {
         Err(Error::refused(format!(
             "user {:?} needs the privilege TRIGGER on table {table}: grant it, or connect as an administrator",

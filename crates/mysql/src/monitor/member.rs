@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 
 use super::round::Round;
 use crate::{
-    audit::{bypass::Audit, server::server_bypasses},
+    audit::{bypass::CatalogueFacts, server::server_bypasses},
     connection::{
         error::{Error, Result},
         server::Server,
         session::Session,
-        tracker::{Audited, GuardState, Snapshot, Tracker},
+        tracker::{Audited, Snapshot, TrackedGuard, Tracker},
     },
     guard::{context::Context, installed::Installed, observed},
 };
@@ -57,7 +57,7 @@ pub(super) async fn snapshot(
     let is_damaged = !installed.missing.is_empty() || !installed.alterations(template).is_empty();
     Ok(Snapshot {
         digest: hash([format!("{state:?}").as_str()]),
-        guard: Some(GuardState {
+        guard: Some(TrackedGuard {
             is_installed: installed.has_guard(),
             is_damaged: installed.has_guard() && !installed.is_partial && is_damaged,
             applied_floor: row.filter(|row| row.has_keys()).map(|row| row.applied_floor),
@@ -109,7 +109,7 @@ impl Member {
         round: &mut Round,
     ) -> Result<Audited> {
         let (privileges, _) = round.privileges(session).await?;
-        let audit = Audit::read(session, &self.context.spec, installed, &privileges).await?;
+        let audit = CatalogueFacts::read(session, &self.context.spec, installed, &privileges).await?;
         if installed.is_partial || audit.is_partial {
             return Err(Error::catalogue_busy());
         }

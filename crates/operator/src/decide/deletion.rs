@@ -66,7 +66,7 @@ pub(crate) struct LiveObjects {
 
 /// What to do about a guard after a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum DeletionStep {
     Open,
     /// The deletion was undone, or a new boundary adopts the guard.
     Keep,
@@ -76,18 +76,18 @@ pub(crate) enum Step {
 
 /// Decides whether to open the guard of `seen`, which has `deletionPolicy: Open`, after a watch has reported the
 /// deletion of that boundary or of its lock.
-pub(crate) fn next_step(deleted: Missing, seen: &WriteBoundary, live: &LiveObjects) -> Step {
+pub(crate) fn next_step(deleted: Missing, seen: &WriteBoundary, live: &LiveObjects) -> DeletionStep {
     let uid = &seen.metadata.uid;
     let is_relied_on = match &live.boundary {
         Some(same) if same.object.metadata.uid == *uid => {
             if deleted == Missing::Boundary || live.lock.is_some() || !opens(same) {
-                return Step::Keep;
+                return DeletionStep::Keep;
             }
             // The proof would count again for a new lock of this name.
             same.object.status.as_ref().is_some_and(|status| status.proof.is_some())
         }
         Some(new) if live.lock.is_some() && store_of(&new.object.spec) == store_of(&seen.spec) => {
-            return Step::Keep;
+            return DeletionStep::Keep;
         }
         _ => {
             let status = live.lock.as_ref().and_then(|lock| lock.status.as_ref());
@@ -97,7 +97,7 @@ pub(crate) fn next_step(deleted: Missing, seen: &WriteBoundary, live: &LiveObjec
             })
         }
     };
-    if is_relied_on { Step::AwaitStatus } else { Step::Open }
+    if is_relied_on { DeletionStep::AwaitStatus } else { DeletionStep::Open }
 }
 
 #[cfg(test)]
@@ -128,18 +128,18 @@ mod tests {
         let plain = lock(&json!([]));
         let relying = |uid: &str| lock(&json!([{"name": "db", "uid": uid, "verdict": "Proven"}]));
         for (case, deleted, boundary, lock, expected) in [
-            ("both are gone", Boundary, &none, &none, Step::Open),
-            ("both are gone", Lock, &none, &none, Step::Open),
-            ("the lock stays", Boundary, &none, &plain, Step::Open),
-            ("the lock is still green", Boundary, &none, &relying("1"), Step::AwaitStatus),
-            ("the cluster was restored", Boundary, &same, &none, Step::Keep),
-            ("replaced", Boundary, &successor, &plain, Step::Keep),
-            ("replaced without a lock", Boundary, &successor, &none, Step::Open),
-            ("replaced in another database", Boundary, &elsewhere, &relying("2"), Step::Open),
-            ("the boundary stays", Lock, &same, &none, Step::Open),
-            ("it still has a proof", Lock, &proven, &none, Step::AwaitStatus),
-            ("the lock is back", Lock, &same, &plain, Step::Keep),
-            ("the policy was unset", Lock, &unset, &none, Step::Keep),
+            ("both are gone", Boundary, &none, &none, DeletionStep::Open),
+            ("both are gone", Lock, &none, &none, DeletionStep::Open),
+            ("the lock stays", Boundary, &none, &plain, DeletionStep::Open),
+            ("the lock is still green", Boundary, &none, &relying("1"), DeletionStep::AwaitStatus),
+            ("the cluster was restored", Boundary, &same, &none, DeletionStep::Keep),
+            ("replaced", Boundary, &successor, &plain, DeletionStep::Keep),
+            ("replaced without a lock", Boundary, &successor, &none, DeletionStep::Open),
+            ("replaced in another database", Boundary, &elsewhere, &relying("2"), DeletionStep::Open),
+            ("the boundary stays", Lock, &same, &none, DeletionStep::Open),
+            ("it still has a proof", Lock, &proven, &none, DeletionStep::AwaitStatus),
+            ("the lock is back", Lock, &same, &plain, DeletionStep::Keep),
+            ("the policy was unset", Lock, &unset, &none, DeletionStep::Keep),
         ] {
             let live = LiveObjects {
                 boundary: serde_json::from_value(boundary.clone()).unwrap(),

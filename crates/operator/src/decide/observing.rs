@@ -1,7 +1,7 @@
 //! Reduces the report of an examination in mode Observe to the findings for a boundary's status. Pure.
 
 use fencedlock_core::{api::UnlistedWriters, util::text::shorten, with_fields};
-use fencedlock_rules::conditions::observing::{Logins, ObserveFindings};
+use fencedlock_rules::conditions::observing::{LoginComparison, ObserveFindings};
 use fencedlock_store::{Examination, RefusedLogins, logins::quoted_names};
 
 /// The number of logins in `status.unlistedWriters`.
@@ -14,9 +14,9 @@ pub(super) fn findings(report: &Examination) -> ObserveFindings {
     let names = |names: &[String]| quoted_names(names, MAX_NAMED);
     let describe = |RefusedLogins { workers, administrators, unlisted }: &RefusedLogins| {
         if unlisted.is_empty() {
-            Logins::Listed { workers: names(workers), administrators: names(administrators) }
+            LoginComparison::Listed { workers: names(workers), administrators: names(administrators) }
         } else {
-            Logins::Unlisted(names(unlisted))
+            LoginComparison::Unlisted(names(unlisted))
         }
     };
     ObserveFindings { logins: report.refused_logins.as_ref().map(describe), warns: report.warns }

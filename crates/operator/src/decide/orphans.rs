@@ -5,14 +5,14 @@ use fencedlock_core::{
     api::{BoundaryType, kinds::BoundaryTypeExt},
     util::text::and_more,
 };
-use fencedlock_rules::finding::{Finding, Reason, Subject};
+use fencedlock_rules::finding::{Finding, FindingSubject, Reason};
 use fencedlock_store::proof::OtherGuard;
 
-use crate::objects::key::Key;
+use crate::objects::key::ObjectKey;
 
 /// The boundary's namespace and name.
-pub(crate) fn key(guard: &OtherGuard) -> Option<Key> {
-    guard.boundary.split_once('/').map(|(namespace, name)| Key::new(namespace, name))
+pub(crate) fn key(guard: &OtherGuard) -> Option<ObjectKey> {
+    guard.boundary.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name))
 }
 
 /// The finding for an orphaned guard. Its message is that of the Event.
@@ -25,7 +25,10 @@ pub(crate) fn orphan(guard: &OtherGuard, type_: BoundaryType) -> Option<Finding>
     let message = message
         .replace("NAME -n NAMESPACE", &format!("{name} -n {namespace}"))
         .replace("TARGETS", &format!("{first}{more}"));
-    Some(Finding::new(Reason::OrphanedGuard, message).about(Subject::OtherGuard(guard.boundary.clone())))
+    Some(
+        Finding::new(Reason::OrphanedGuard, message)
+            .about(FindingSubject::OtherGuard(guard.boundary.clone())),
+    )
 }
 
 #[cfg(test)]

@@ -16,12 +16,12 @@ use crate::{
     decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, boundary::has_published_proof, failover},
     error::{ApiRequest, Error},
     objects::{
-        key::{Key, key_of},
-        parsed::Parsed,
+        key::{ObjectKey, key_of},
+        parsed::ParsedObject,
     },
     shard::{Shard, activation_id},
     state::{
-        background::{JobFailure, Progress},
+        background::{JobFailure, JobProgress},
         schema_errors,
         watch_health::{WatchError, wait_until_started},
     },
@@ -30,7 +30,7 @@ use crate::{
 /// Returns the lock's boundaries from the cache, and an error message if their watch is failing.
 pub(crate) async fn cached_boundaries(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     lock: &FencedLock,
 ) -> (Vec<BoundaryEntry>, Option<String>) {
     let unread =
@@ -48,7 +48,7 @@ pub(crate) async fn cached_boundaries(
 }
 
 /// The name of the ServiceAccount that one of the lock's boundaries fences.
-pub(super) async fn fenced_account(shard: &Shard, lock: &Key) -> Option<String> {
+pub(super) async fn fenced_account(shard: &Shard, lock: &ObjectKey) -> Option<String> {
     wait_until_started(&shard.caches.watches.boundaries).await.ok()?;
     let key = BoundaryType::all_with(|kind| kind.fences_account)
         .find_map(|type_| shard.boundary_of_type(lock, type_))?;
@@ -77,7 +77,7 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
     let (namespace, name) = key.parts();
     let request =
         ApiRequest { verb: "list", resource: "writeboundaries.fencedlock.dev", namespace, name: "" };
-    let api = Api::<Parsed<WriteBoundary>>::namespaced(shard.client.clone(), namespace);
+    let api = Api::<ParsedObject<WriteBoundary>>::namespaced(shard.client.clone(), namespace);
     observed.boundaries_fresh = true;
     let list = async move {
         let list = api.list(&ListParams::default()).await.map_err(Arc::new)?;
@@ -85,7 +85,7 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
     };
     match shard.caches.boundary_lists.get_fresh(namespace.to_owned(), Box::pin(list)).await {
         Ok(found) => {
-            let refers = |boundary: &Parsed<WriteBoundary>| boundary.lock() == Some(name);
+            let refers = |boundary: &ParsedObject<WriteBoundary>| boundary.lock() == Some(name);
             let referring =
                 found.iter().filter(|(_, boundary)| refers(boundary)).map(|(name, _)| name.clone());
             let lookup = |boundary: &str| {
@@ -111,7 +111,7 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
 }
 
 /// Classifies a boundary as another lock's, malformed or present.
-fn state(shard: &Shard, lock: &str, found: Parsed<WriteBoundary>) -> BoundaryEntryState {
+fn state(shard: &Shard, lock: &str, found: ParsedObject<WriteBoundary>) -> BoundaryEntryState {
     if let Some(other) = found.lock().filter(|other| *other != lock) {
         return BoundaryEntryState::OtherLock(other.to_owned());
     }
@@ -178,25 +178,29 @@ pub(super) fn activation_states(
 }
 
 /// Converts the progress of an activation job to the state that conditions report.
-pub(crate) fn activation_state(progress: Progress<fencedlock_store::Activation>) -> ActivationState {
+pub(crate) fn activation_state(progress: JobProgress<fencedlock_store::Activation>) -> ActivationState {
     match progress {
-        Progress::Running => ActivationState::Waiting,
-        Progress::Done(fencedlock_store::Activation::Activated | fencedlock_store::Activation::Unchanged) => {
-            ActivationState::Done
-        }
-        Progress::Done(fencedlock_store::Activation::Superseded(fence)) => {
+        JobProgress::Running => ActivationState::Waiting,
+        JobProgress::Done(
+            fencedlock_store::Activation::Activated | fencedlock_store::Activation::Unchanged,
+        ) => ActivationState::Done,
+        JobProgress::Done(fencedlock_store::Activation::Superseded(fence)) => {
             ActivationState::Superseded(fence.epoch)
         }
-        Progress::Done(fencedlock_store::Activation::Blocked(by)) => {
+        JobProgress::Done(fencedlock_store::Activation::Blocked(by)) => {
             ActivationState::Blocked(format!("blocked by {by}"))
         }
-        Progress::Failed(JobFailure { cause, reason: Some(reason), .. }, _) => {
+        JobProgress::Failed(JobFailure { cause, reason: Some(reason), .. }, _) => {
             ActivationState::HeldBack(reason, cause)
         }
-        Progress::Failed(JobFailure { cause, is_transient: true, .. }, _) => ActivationState::Blocked(cause),
-        Progress::Failed(JobFailure { cause, fault: Some(_), .. }, _) => {
+        JobProgress::Failed(JobFailure { cause, is_transient: true, .. }, _) => {
+            ActivationState::Blocked(cause)
+        }
+        JobProgress::Failed(JobFailure { cause, fault: Some(_), .. }, _) => {
             ActivationState::Misconfigured(cause)
         }
-        Progress::Failed(JobFailure { cause, is_transient: false, .. }, _) => ActivationState::Failed(cause),
+        JobProgress::Failed(JobFailure { cause, is_transient: false, .. }, _) => {
+            ActivationState::Failed(cause)
+        }
     }
 }

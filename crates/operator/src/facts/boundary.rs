@@ -13,21 +13,21 @@ use k8s_openapi::jiff::Timestamp;
 use crate::{
     decide::boundary::BoundarySnapshot,
     facts::{boundaries::evidence, orphans, service_account},
-    objects::key::Key,
+    objects::key::ObjectKey,
     shard::{Shard, activation_id},
-    state::background::Progress,
+    state::background::JobProgress,
 };
 
 /// Whether this process has activated the boundary's current generation for `owner`.
-pub(crate) fn is_activated(shard: &Shard, key: &Key, boundary: &WriteBoundary, owner: &Owner) -> bool {
+pub(crate) fn is_activated(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary, owner: &Owner) -> bool {
     let progress = shard.jobs.activations.peek(key, &activation_id(owner, boundary));
-    matches!(progress, Some(Progress::Done(Activation::Activated | Activation::Unchanged)))
+    matches!(progress, Some(JobProgress::Done(Activation::Activated | Activation::Unchanged)))
 }
 
 /// Gathers a boundary's observed state from the caches.
 pub(crate) fn gather<'a>(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     boundary: &'a WriteBoundary,
     lock: Option<&'a FencedLock>,
     lock_state: LockState,

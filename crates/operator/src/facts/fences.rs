@@ -11,9 +11,9 @@ use fencedlock_store::{Backend, Owner, fence::owner};
 
 use crate::{
     decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, UnreadFence},
-    objects::key::{Key, key_of, spec_version},
+    objects::key::{ObjectKey, key_of, spec_version},
     shard::{FenceRead, Shard},
-    state::background::{JobFailure, Progress, with_timeout},
+    state::background::{JobFailure, JobProgress, with_timeout},
 };
 
 fn trusted(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
@@ -39,7 +39,11 @@ type ReadableBoundaries = Vec<(String, Arc<WriteBoundary>, Arc<dyn Backend>)>;
 /// Starts reading the fences of all boundaries that have a backend. The reads are independent of the Lease,
 /// which may change while a boundary is slow to respond. A result is valid until it expires or is used to
 /// mint an epoch.
-pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEntry]) -> ReadableBoundaries {
+pub(crate) fn start_reads(
+    shard: &Arc<Shard>,
+    lock: &ObjectKey,
+    entries: &[BoundaryEntry],
+) -> ReadableBoundaries {
     let present = entries.iter().filter_map(|entry| match &entry.state {
         BoundaryEntryState::Present { object, .. } => {
             Some((entry.name.clone(), Arc::clone(object), shard.backends.reader(object)?))
@@ -49,7 +53,7 @@ pub(crate) fn start_reads(shard: &Arc<Shard>, lock: &Key, entries: &[BoundaryEnt
     let boundaries: ReadableBoundaries = present.collect();
     let is_expired = |(_, object, _): &(String, Arc<WriteBoundary>, Arc<dyn Backend>)| {
         let read = shard.jobs.fence_reads.peek(&key_of(&**object), &spec_version(object));
-        matches!(read, Some(Progress::Done((at, _))) if at.elapsed() > max_read_age(shard))
+        matches!(read, Some(JobProgress::Done((at, _))) if at.elapsed() > max_read_age(shard))
     };
     if boundaries.iter().any(is_expired) {
         forget_fences(shard, entries);
@@ -78,14 +82,14 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
     let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
         let observation = match shard.jobs.fence_reads.peek(&key_of(&*object), &spec_version(&object)) {
-            Some(Progress::Done((_, observation))) => observation,
-            Some(Progress::Failed(failure, _)) => {
+            Some(JobProgress::Done((_, observation))) => observation,
+            Some(JobProgress::Failed(failure, _)) => {
                 let unread =
                     if failure.fault.is_some() { UnreadFence::Misconfigured } else { UnreadFence::Failed };
                 observed.unreadable_fences.insert(name, unread(failure.cause));
                 continue;
             }
-            Some(Progress::Running) | None => {
+            Some(JobProgress::Running) | None => {
                 observed.unreadable_fences.insert(name, UnreadFence::UnderWay);
                 continue;
             }
@@ -123,7 +127,7 @@ fn observe(
 }
 
 /// Requeues a lock ahead of others, so that takeovers in progress end before further ones begin.
-pub(crate) fn waker(shard: &Arc<Shard>, lock: &Key) -> impl FnOnce() + Send + 'static {
+pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl FnOnce() + Send + 'static {
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
     move || queue.push_first(&lock)

@@ -14,7 +14,7 @@ use kube::Api;
 use crate::{
     decide::{Freshness, LockSnapshot},
     error::{ApiRequest, Error, is_not_found},
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
     shard::Shard,
     state::{
         followed::{Lookup, to_lookup},
@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Whether the cached Lease names another holder than the lock's grant.
-pub(crate) fn is_taken_over(shard: &Shard, key: &Key, lock: &FencedLock) -> bool {
+pub(crate) fn is_taken_over(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> bool {
     let grant = lock.status.as_ref().and_then(|status| status.grant.as_ref());
     let Some((grant, (_, Lookup::Found(lease)))) = grant.zip(shard.caches.leases.followed_by(key)) else {
         return false;
@@ -41,7 +41,7 @@ pub(crate) fn last_renewal(shard: &Shard, observed: &LockSnapshot) -> Option<Tim
 
 pub(super) async fn read_lease(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     lock: &FencedLock,
     freshness: Freshness,
 ) -> Result<LeaseRead, Error> {
@@ -90,8 +90,8 @@ pub(super) async fn read_lease(
 /// Reads the Lease from the API server. The inner error means that it is forbidden or cannot be parsed.
 async fn get_lease(
     shard: &Shard,
-    lock: &Key,
-    object: &Key,
+    lock: &ObjectKey,
+    object: &ObjectKey,
     baseline: impl FnOnce(&LeaseView) -> LeaseView,
 ) -> Result<Result<Lookup<LeaseView>, LeaseRead>, Error> {
     let (namespace, name) = object.parts();

@@ -10,7 +10,7 @@ use fencedlock_core::api::{
 use fencedlock_rules::ledger::{LedgerFacts, LedgerState, reconciled};
 
 use crate::{
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
     shard::Shard,
 };
 
@@ -18,7 +18,7 @@ use crate::{
 pub(crate) type LedgerResult = (Option<ConditionDraft>, Duration);
 
 /// Evaluates a boundary's ledger. Returns `None` if it declares none.
-pub(crate) fn evaluate(shard: &Shard, key: &Key, boundary: &WriteBoundary) -> Option<LedgerResult> {
+pub(crate) fn evaluate(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary) -> Option<LedgerResult> {
     let Some(ledger) = boundary.spec.ledger() else {
         // Only an external receiver can have had a ledger.
         if !boundary.spec.type_.kind().can_refuse {
@@ -43,10 +43,10 @@ pub(crate) fn evaluate(shard: &Shard, key: &Key, boundary: &WriteBoundary) -> Op
 ///
 /// `spec.mode` is not enough: if the switch to Enforce failed, a trigger of the same name may still be in
 /// mode Observe. A proof is enough, because only an enforcing guard can be proven.
-fn guards(shard: &Shard, key: &Key, boundary: &WriteBoundary, ledger: &Ledger) -> Vec<String> {
+fn guards(shard: &Shard, key: &ObjectKey, boundary: &WriteBoundary, ledger: &Ledger) -> Vec<String> {
     let lock = &boundary.spec.lock_ref.name;
     let siblings = shard.caches.boundaries_by_lock.members(&key.sibling(lock));
-    let trigger_of = |sibling: &Key| {
+    let trigger_of = |sibling: &ObjectKey| {
         let object = shard.caches.boundaries.get(sibling)?;
         let sibling = object.object.as_ref().ok()?;
         let WriteBoundary { metadata, spec, status } = sibling;

@@ -16,13 +16,13 @@ use super::{
 use crate::{
     decide::{Freshness, LockSnapshot},
     error::{ApiRequest, Error},
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
     shard::Shard,
     state::schema_errors,
 };
 
 /// Reads the lock from the API server. Returns `None` if it was deleted.
-pub(crate) async fn fresh_lock(shard: &Shard, key: &Key) -> Result<Option<Arc<FencedLock>>, Error> {
+pub(crate) async fn fresh_lock(shard: &Shard, key: &ObjectKey) -> Result<Option<Arc<FencedLock>>, Error> {
     let (namespace, name) = key.parts();
     let step = ApiRequest { verb: "get", resource: "fencedlocks.fencedlock.dev", namespace, name };
     match Api::<FencedLock>::namespaced(shard.client.clone(), namespace).get_opt(name).await {
@@ -80,7 +80,7 @@ pub(crate) async fn gather(
 
 /// The oldest lock on the same Lease, unless it is this one. Orders by creation time, then by name, and
 /// ignores malformed locks.
-pub(crate) fn older_lock(shard: &Shard, key: &Key, lock: &FencedLock) -> Option<String> {
+pub(crate) fn older_lock(shard: &Shard, key: &ObjectKey, lock: &FencedLock) -> Option<String> {
     let lease = key.sibling(&lock.spec.coordinator.lease.as_ref()?.name);
     let age = |lock: &FencedLock| (lock.creation_timestamp().map(|t| t.0), lock.name_any());
     let others = shard.caches.leases.followers(&lease).into_iter().filter(|other| other != key);

@@ -9,7 +9,7 @@ use fencedlock_store::proof::OtherGuard;
 
 use crate::{
     decide::orphans::{key, orphan},
-    objects::key::Key,
+    objects::key::ObjectKey,
     shard::Shard,
     state::{
         guard_record::{EntryId, GuardRecord},
@@ -36,7 +36,7 @@ pub(crate) fn among(shard: &Shard, guards: &[Arc<OtherGuard>], type_: BoundaryTy
 }
 
 /// The boundaries of all orphans that this process knows of.
-pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<Key> {
+pub(crate) fn all(shards: &[Arc<Shard>]) -> BTreeSet<ObjectKey> {
     let mut orphans: BTreeSet<_> = recorded(shards).into_iter().map(|(id, _)| id.boundary).collect();
     for shard in shards {
         let seen = shard.jobs.proofs.other_guards();
@@ -52,7 +52,7 @@ pub(crate) fn recorded(shards: &[Arc<Shard>]) -> Vec<(EntryId, Missing)> {
         return Vec::new();
     };
     let deleted = record.deleted_namespaces.lock().clone();
-    let orphan = |(id, lock): (EntryId, Key)| {
+    let orphan = |(id, lock): (EntryId, ObjectKey)| {
         let Some(shard) = watching(shards, id.boundary.namespace()) else {
             return deleted.contains(id.boundary.namespace()).then_some((id, Missing::Boundary));
         };

@@ -21,7 +21,7 @@ use kube::{
 use crate::{
     decide::{Freshness, holder},
     error::{ApiRequest, Error, is_not_found},
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
     shard::Shard,
     state::{
         followed::{CachedPod, Lookup, to_lookup},
@@ -31,7 +31,7 @@ use crate::{
 
 pub(super) async fn read_pod(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     lock: &FencedLock,
     lease: &LeaseRead,
     account: Option<&str>,
@@ -48,7 +48,7 @@ pub(super) async fn read_pod(
         shard.caches.pods.follow(key, None);
         return Ok(PodRead::NotSought);
     };
-    let object = Key::new(namespace, name);
+    let object = ObjectKey::new(namespace, name);
     let watched = shard.watches_namespace(namespace);
     shard.caches.pods.follow(key, watched.then_some(&object));
     if watched {
@@ -141,7 +141,7 @@ const PRUNE_THRESHOLD: usize = 8;
 /// a term may end and there are at least `PRUNE_THRESHOLD` entries.
 pub(super) async fn existing_pod_uids(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     lock: &FencedLock,
     before: &FencedLockStatus,
     freshness: Freshness,

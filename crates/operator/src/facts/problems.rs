@@ -12,7 +12,7 @@ use crate::{
         boundary::BoundarySnapshot,
         problems::{ProblemFacts, dated},
     },
-    objects::key::Key,
+    objects::key::ObjectKey,
     shard::Shard,
 };
 
@@ -32,7 +32,7 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
 /// The problems that go with a lock's next `status`.
 pub(crate) fn of_lock(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     observed: &LockSnapshot,
     status: &FencedLockStatus,
 ) -> Vec<Problem> {

@@ -8,9 +8,9 @@ use kube::ResourceExt;
 /// The namespace and name of an object. Clones share one allocation, because many maps each hold thousands of
 /// keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct Key(Arc<str>);
+pub(crate) struct ObjectKey(Arc<str>);
 
-impl Key {
+impl ObjectKey {
     pub(crate) fn new(namespace: &str, name: &str) -> Self {
         // No namespace has a slash in its name.
         Self([namespace, "/", name].concat().into())
@@ -36,7 +36,7 @@ impl Key {
 }
 
 /// Formats the key as `namespace/name`.
-impl fmt::Display for Key {
+impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -51,7 +51,10 @@ pub(crate) fn spec_version(boundary: &WriteBoundary) -> SpecVersion {
 }
 
 /// Namespace and name of an object.
-pub(crate) fn key_of<K: ResourceExt>(object: &K) -> Key {
+pub(crate) fn key_of<K: ResourceExt>(object: &K) -> ObjectKey {
     let metadata = object.meta();
-    Key::new(metadata.namespace.as_deref().unwrap_or_default(), metadata.name.as_deref().unwrap_or_default())
+    ObjectKey::new(
+        metadata.namespace.as_deref().unwrap_or_default(),
+        metadata.name.as_deref().unwrap_or_default(),
+    )
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, value::RawValue};
 
 /// An object from the API server, either parsed or malformed.
 #[derive(Clone, Debug)]
-pub(crate) struct Parsed<K: HasAdditions> {
+pub(crate) struct ParsedObject<K: HasAdditions> {
     pub(crate) object: Result<K, Malformed>,
     /// The fields that `K` lacks. Empty for a malformed object.
     pub(crate) additions: K::Additions,
@@ -33,7 +33,7 @@ pub(crate) struct Malformed {
     pub lock_ref: Option<String>,
 }
 
-impl Parsed<WriteBoundary> {
+impl ParsedObject<WriteBoundary> {
     /// The name of the lock that the boundary refers to, if any.
     pub(crate) fn lock(&self) -> Option<&str> {
         self.object.as_ref().map_or_else(
@@ -43,7 +43,7 @@ impl Parsed<WriteBoundary> {
     }
 }
 
-impl<K: HasAdditions + Resource + Serialize> Parsed<K> {
+impl<K: HasAdditions + Resource + Serialize> ParsedObject<K> {
     /// Wraps an object that is already parsed.
     pub(crate) fn from_object(mut extended: Extended<K>) -> serde_json::Result<Self> {
         extended.meta_mut().managed_fields = None;
@@ -52,7 +52,7 @@ impl<K: HasAdditions + Resource + Serialize> Parsed<K> {
     }
 }
 
-impl<K: HasAdditions + DeserializeOwned> Parsed<K> {
+impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
     /// Parses an object's JSON.
     pub(crate) fn from_json(text: Box<str>) -> serde_json::Result<Self> {
         // Parse valid objects directly: a `Value` takes ten times the size of the JSON, and a list has
@@ -78,7 +78,7 @@ impl<K: HasAdditions + DeserializeOwned> Parsed<K> {
     }
 }
 
-impl<'de, K: HasAdditions + DeserializeOwned> Deserialize<'de> for Parsed<K> {
+impl<'de, K: HasAdditions + DeserializeOwned> Deserialize<'de> for ParsedObject<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Box::<RawValue>::deserialize(deserializer)?;
         Self::from_json(without_managed_fields(text.get())).map_err(D::Error::custom)
@@ -106,7 +106,7 @@ fn without_managed_fields(text: &str) -> Box<str> {
     [before, "[]", after].concat().into()
 }
 
-impl<K: HasAdditions + Resource> Resource for Parsed<K> {
+impl<K: HasAdditions + Resource> Resource for ParsedObject<K> {
     type DynamicType = K::DynamicType;
     type Scope = K::Scope;
 
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn a_malformed_boundary_still_names_its_lock() {
         let object = json!({"metadata": {"name": "b"}, "spec": {"lockRef": {"name": "a"}, "type": "Teapot"}});
-        let guarded: Parsed<WriteBoundary> = serde_json::from_value(object).unwrap();
+        let guarded: ParsedObject<WriteBoundary> = serde_json::from_value(object).unwrap();
         let malformed = guarded.object.unwrap_err();
         assert_eq!(
             (malformed.lock_ref.as_deref(), malformed.metadata.name.as_deref()),
@@ -155,7 +155,7 @@ mod tests {
             "{}",
             malformed.error
         );
-        let nothing: Parsed<WriteBoundary> =
+        let nothing: ParsedObject<WriteBoundary> =
             serde_json::from_value(json!({"metadata": {"name": "b"}, "spec": []})).unwrap();
         assert_eq!(nothing.object.unwrap_err().lock_ref, None);
     }

@@ -13,7 +13,7 @@ const VIOLATION_MEMORY: Duration = Duration::from_hours(1);
 
 /// A value of the label `problem`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Problem {
+pub(crate) enum ProblemLabel {
     /// The lock is `Unprotected`, and this process has seen it protected.
     ProtectionLost,
     /// The lock was `Violated` within the last hour, and no longer is.
@@ -25,7 +25,7 @@ pub(crate) enum Problem {
     Unprotected,
 }
 
-impl Problem {
+impl ProblemLabel {
     /// Most urgent first.
     pub(crate) const ALL: [Self; 5] = [
         Self::ProtectionLost,
@@ -75,20 +75,22 @@ impl Protection {
     /// Whether the lock has this problem, given the deadline of its verdict and the time on both clocks.
     pub(crate) fn has(
         &self,
-        problem: Problem,
+        problem: ProblemLabel,
         valid_until: Option<Timestamp>,
         now: (Timestamp, Instant),
     ) -> bool {
         let has_expired = valid_until.is_some_and(|until| until < now.0);
         let is_unprotected = self.is_critical && (self.verdict < Some(Verdict::RiskAccepted) || has_expired);
         match problem {
-            Problem::ProtectionLost => is_unprotected && self.was_protected,
-            Problem::ViolationRepaired => {
+            ProblemLabel::ProtectionLost => is_unprotected && self.was_protected,
+            ProblemLabel::ViolationRepaired => {
                 self.violation_ended.is_some_and(|ended| now.1.duration_since(ended) < VIOLATION_MEMORY)
             }
-            Problem::StoreUnreachable => self.is_unreachable,
-            Problem::OwnerBlocked => matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked)),
-            Problem::Unprotected => is_unprotected,
+            ProblemLabel::StoreUnreachable => self.is_unreachable,
+            ProblemLabel::OwnerBlocked => {
+                matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))
+            }
+            ProblemLabel::Unprotected => is_unprotected,
         }
     }
 }
@@ -97,7 +99,7 @@ impl Protection {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::{Problem::*, *};
+    use super::{ProblemLabel::*, *};
 
     fn with_status(class: &str, status: &Value) -> Protection {
         let lock = json!({"metadata": {}, "spec": {"class": class, "coordinator": {}}, "status": status});
@@ -116,15 +118,16 @@ mod tests {
         versions.reduce(follow).unwrap()
     }
 
-    fn problems(protection: Protection, valid_until: Option<Timestamp>, now: Instant) -> Vec<Problem> {
-        let has = |problem: &Problem| protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now));
-        Problem::ALL.into_iter().filter(has).collect()
+    fn problems(protection: Protection, valid_until: Option<Timestamp>, now: Instant) -> Vec<ProblemLabel> {
+        let has =
+            |problem: &ProblemLabel| protection.has(*problem, valid_until, (Timestamp::UNIX_EPOCH, now));
+        ProblemLabel::ALL.into_iter().filter(has).collect()
     }
 
     #[test]
     fn problems_follow_from_the_history_of_verdicts() {
         let now = Instant::now();
-        let cases: [(&[&str], &[Problem]); 8] = [
+        let cases: [(&[&str], &[ProblemLabel]); 8] = [
             (&["Unproven", "Enforced"], &[]),
             (&["Unenforced", "Unproven"], &[Unprotected]),
             (&["Enforced", "Unproven", "Unproven"], &[ProtectionLost, Unprotected]),

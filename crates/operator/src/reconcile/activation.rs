@@ -15,9 +15,9 @@ use crate::{
         closing::owner_at,
     },
     facts::fences::waker,
-    objects::key::{Key, key_of, spec_version},
+    objects::key::{ObjectKey, key_of, spec_version},
     shard::{Shard, activation_id},
-    state::background::{JobFailure, Progress, with_timeout},
+    state::background::{JobFailure, JobProgress, with_timeout},
 };
 
 /// The shortest remaining backoff among the failed activations and fence reads.
@@ -61,7 +61,7 @@ fn reports_proof(lock: &FencedLock, boundary: &WriteBoundary) -> bool {
 }
 
 /// Builds the check that the guard is being opened, because its boundary or its lock is gone.
-fn is_abandoned(shard: &Arc<Shard>, boundary: Key, lock: Key) -> impl FnOnce() -> bool + use<> {
+fn is_abandoned(shard: &Arc<Shard>, boundary: ObjectKey, lock: ObjectKey) -> impl FnOnce() -> bool + use<> {
     let shard = Arc::downgrade(shard);
     move || {
         shard.upgrade().is_some_and(|shard| {
@@ -77,7 +77,7 @@ pub(crate) fn activate(
     lock: &FencedLock,
     boundary: &WriteBoundary,
     owner: &Owner,
-) -> Option<Progress<fencedlock_store::Activation>> {
+) -> Option<JobProgress<fencedlock_store::Activation>> {
     let key = key_of(boundary);
     let additions = shard.caches.boundaries.get(&key).map(|cached| cached.additions.spec).unwrap_or_default();
     let backend = shard.backends.backend(boundary, &additions, None)?;

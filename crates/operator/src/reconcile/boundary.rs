@@ -34,7 +34,7 @@ use crate::{
     error::{Error, run_isolated},
     facts,
     metrics::ReconcileKind,
-    objects::{display::DisplayDigest, key::Key, parsed::Malformed},
+    objects::{display::DisplayDigest, key::ObjectKey, parsed::Malformed},
     queue::RequeueAfter,
     settings::{POLL_INTERVAL, wait_until},
     shard::Shard,
@@ -43,7 +43,7 @@ use crate::{
 };
 
 /// Reconciles one boundary, with a timeout.
-pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
+pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
     let cached = shard.is_leading().then(|| shard.caches.boundaries.get(key))??;
     let boundary = cached.object.map(|object| Extended::new(object, cached.additions));
     let mut jobs = PlannedJobs::default();
@@ -66,7 +66,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
 /// Collects, decides and writes. Leaves the jobs that may be due in `jobs`.
 async fn update_status(
     shard: &Arc<Shard>,
-    key: &Key,
+    key: &ObjectKey,
     extended: &Extended<WriteBoundary>,
     jobs: &mut PlannedJobs,
 ) -> Result<RequeueAfter, Error> {
@@ -120,7 +120,7 @@ async fn update_status(
 /// its evidence, if its guard may be open. Returns `None` if the lock's status is about to change.
 fn collect<'a>(
     shard: &Arc<Shard>,
-    key: &Key,
+    key: &ObjectKey,
     extended: &'a Extended<WriteBoundary>,
     unproven: Option<&'a WriteBoundary>,
     (lock, lock_state): (Option<&'a FencedLock>, LockState),
@@ -167,7 +167,7 @@ fn collect<'a>(
 /// Records the status if it has changed, and then publishes its Events.
 async fn write(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     Extended { object: boundary, additions, .. }: &Extended<WriteBoundary>,
     decision: BoundaryDecision,
     next: BoundaryStatusAdditions,
@@ -215,7 +215,7 @@ fn record_guard(shard: &Shard, boundary: &WriteBoundary, status: &WriteBoundaryS
 }
 
 /// Makes the boundary's targets visible to the coverage checks of other boundaries.
-fn publish_guard(shard: &Shard, key: &Key, observed: &BoundarySnapshot<'_>, is_proven: bool) {
+fn publish_guard(shard: &Shard, key: &ObjectKey, observed: &BoundarySnapshot<'_>, is_proven: bool) {
     let spec = &observed.boundary.spec;
     let (namespace, name) = key.parts();
     let ids = if spec.declares(|kind| kind.fences_account) {
@@ -238,7 +238,7 @@ const STALE_LOCK_DELAY: Duration = Duration::from_millis(200);
 const TAKEOVER_REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Reports the error of a malformed boundary in its status.
-async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<RequeueAfter, Error> {
+async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Result<RequeueAfter, Error> {
     shard.jobs.coverage.forget(key);
     let Some(object) = status::get_raw::<WriteBoundary>(&shard.client, key).await? else { return Ok(None) };
     let errors = schema::check("WriteBoundary", &object.data);
@@ -262,7 +262,7 @@ async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<Requ
 }
 
 /// Records a failed reconcile and returns the retry delay.
-fn after_error(shard: &Shard, key: &Key, error: &Error) -> Duration {
+fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
     shard.metrics.reconcile_failed(ReconcileKind::Boundary, error.category());
     if !matches!(error, Error::Conflict(_)) {
         tracing::warn!(object = %key, category = error.category(), %error,

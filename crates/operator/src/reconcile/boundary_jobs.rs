@@ -10,7 +10,7 @@ use k8s_openapi::jiff::Timestamp;
 use crate::{
     decide, facts,
     facts::boundary::is_activated,
-    objects::key::{Key, key_of, spec_version},
+    objects::key::{ObjectKey, key_of, spec_version},
     shard::Shard,
     state::{
         coverage::NextRead,
@@ -34,7 +34,7 @@ impl PlannedJobs {
     /// Collects a finished examination and a finished read of permissions.
     pub(super) fn collect(
         shard: &Arc<Shard>,
-        key: &Key,
+        key: &ObjectKey,
         extended: &Extended<WriteBoundary>,
         lock: Option<&FencedLock>,
     ) -> Self {
@@ -60,7 +60,12 @@ impl PlannedJobs {
     }
 
     /// Starts the jobs that are due. Returns the requeue delay.
-    pub(super) fn start(self, shard: &Arc<Shard>, key: &Key, boundary: &WriteBoundary) -> Option<Duration> {
+    pub(super) fn start(
+        self,
+        shard: &Arc<Shard>,
+        key: &ObjectKey,
+        boundary: &WriteBoundary,
+    ) -> Option<Duration> {
         // Either may have changed during the write, and has then dropped the jobs' state.
         if !shard.is_leading() || !shard.caches.boundaries.contains(key) {
             return None;
@@ -88,7 +93,7 @@ impl PlannedJobs {
 
 fn examination_job(
     shard: &Arc<Shard>,
-    key: &Key,
+    key: &ObjectKey,
     Extended { object: boundary, additions, .. }: &Extended<WriteBoundary>,
     lock: Option<&FencedLock>,
     backend: Arc<dyn Backend>,
@@ -129,7 +134,7 @@ fn examination_job(
 /// Builds the check that this replica still leads, and that the boundary and its lock still have these specs.
 fn specs_are_unchanged(
     shard: &Arc<Shard>,
-    key: &Key,
+    key: &ObjectKey,
     boundary: &WriteBoundary,
     lock: Option<&FencedLock>,
 ) -> Box<dyn FnOnce() -> bool + Send> {
@@ -155,7 +160,7 @@ fn specs_are_unchanged(
 }
 
 /// Builds the callback for changes that a backend detects.
-fn change_callback(shard: &Arc<Shard>, key: &Key) -> ChangeCallback {
+fn change_callback(shard: &Arc<Shard>, key: &ObjectKey) -> ChangeCallback {
     let shard = Arc::downgrade(shard);
     let key = key.clone();
     Arc::new(move |change| {

@@ -17,11 +17,11 @@ use tokio::{
 use crate::{
     decide::{
         deletion,
-        deletion::{LiveObjects, Step},
+        deletion::{DeletionStep, LiveObjects},
         events::EventDraft,
     },
     facts::deletion::live_objects,
-    objects::{key::Key, parsed::Parsed},
+    objects::{key::ObjectKey, parsed::ParsedObject},
     shard::Shard,
     state::{background::with_timeout, guard_record::EntryId},
 };
@@ -46,12 +46,12 @@ const REMOVAL_CHECKS: ExponentialBuilder = ExponentialBuilder::new()
     .without_max_times();
 
 /// Handles a boundary's deletion. Must be called before its state is dropped, which includes its login.
-pub(crate) fn boundary_deleted(shard: &Arc<Shard>, boundary: Parsed<WriteBoundary>) {
+pub(crate) fn boundary_deleted(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>) {
     start(shard, boundary, Missing::Boundary);
 }
 
 /// Handles a lock's deletion, for each of its boundaries.
-pub(crate) fn lock_deleted(shard: &Arc<Shard>, lock: &Key) {
+pub(crate) fn lock_deleted(shard: &Arc<Shard>, lock: &ObjectKey) {
     for boundary in shard
         .caches
         .boundaries_by_lock
@@ -63,11 +63,11 @@ pub(crate) fn lock_deleted(shard: &Arc<Shard>, lock: &Key) {
     }
 }
 
-fn extended(parsed: Parsed<WriteBoundary>) -> Option<Extended<WriteBoundary>> {
+fn extended(parsed: ParsedObject<WriteBoundary>) -> Option<Extended<WriteBoundary>> {
     Some(Extended::new(parsed.object.ok()?, parsed.additions))
 }
 
-fn start(shard: &Arc<Shard>, boundary: Parsed<WriteBoundary>, deleted: Missing) {
+fn start(shard: &Arc<Shard>, boundary: ParsedObject<WriteBoundary>, deleted: Missing) {
     let Some(boundary) = extended(boundary) else { return };
     let (id, spec) = (EntryId::of(&boundary.object), &boundary.object.spec);
     // A recorded guard still enforces if a switch to mode Observe has not reached it.
@@ -156,7 +156,7 @@ impl Deletion {
         let confirm = async {
             while !is_confirmed {
                 let turn = self.queue.acquire().await;
-                is_confirmed = matches!(self.confirm().await, Ok((Step::Open, _)));
+                is_confirmed = matches!(self.confirm().await, Ok((DeletionStep::Open, _)));
                 drop(turn);
                 sleep(MIN_DELAY).await;
             }
@@ -166,7 +166,7 @@ impl Deletion {
         is_confirmed
     }
 
-    async fn confirm(&self) -> Result<(Step, LiveObjects), String> {
+    async fn confirm(&self) -> Result<(DeletionStep, LiveObjects), String> {
         let read = Box::pin(live_objects(&self.shard.client, &self.boundary.object));
         let live =
             with_timeout(self.shard.settings.reconcile_timeout, read).await.map_err(|error| error.cause)?;
@@ -179,9 +179,11 @@ impl Deletion {
         let _turn = self.queue.acquire().await;
         let _alone = shard.jobs.cleanups.gate(key).write_owned().await;
         let live = match self.confirm().await {
-            Ok((Step::Open, live)) => live.boundary,
-            Ok((Step::Keep, _)) => return Ok(false),
-            Ok((Step::AwaitStatus, _)) => return Err("a status still reports it as proven".to_owned()),
+            Ok((DeletionStep::Open, live)) => live.boundary,
+            Ok((DeletionStep::Keep, _)) => return Ok(false),
+            Ok((DeletionStep::AwaitStatus, _)) => {
+                return Err("a status still reports it as proven".to_owned());
+            }
             // Helm deletes the operator's permissions together with its Deployment.
             Err(_) if was_confirmed && shard.jobs.cleanups.stopping.is_cancelled() => None,
             Err(cause) => return Err(cause),

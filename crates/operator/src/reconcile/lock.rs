@@ -32,11 +32,11 @@ use crate::{
     facts,
     facts::lock::fresh_lock,
     metrics::ReconcileKind,
-    objects::{display::DisplayDigest, key::Key, parsed::Malformed},
+    objects::{display::DisplayDigest, key::ObjectKey, parsed::Malformed},
     queue::RequeueAfter,
     settings::{POLL_INTERVAL, wait_until},
     shard::Shard,
-    state::background::Progress,
+    state::background::JobProgress,
     write::{reservation, status},
 };
 
@@ -45,7 +45,7 @@ use crate::{
 const MAX_ATTEMPTS: usize = 8;
 
 /// Reconciles one lock, with a timeout.
-pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
+pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAfter {
     let found = shard.is_leading().then(|| shard.caches.locks.get(key))??;
     let attempt = async {
         match found.object {
@@ -61,7 +61,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &Key) -> RequeueAfter {
 
 async fn reconcile_lock(
     shard: &Arc<Shard>,
-    key: &Key,
+    key: &ObjectKey,
     cached: Arc<FencedLock>,
 ) -> Result<RequeueAfter, Error> {
     let started = Instant::now();
@@ -127,7 +127,7 @@ async fn reconcile_lock(
     Err(Error::Conflict(format!("FencedLock {key}")))
 }
 
-fn decide(shard: &Shard, key: &Key, observed: &LockSnapshot) -> ExtendedDecision {
+fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> ExtendedDecision {
     let mut decided = crate::decide::decide(
         observed,
         shard.caches.leases.has_lapsed(key, Instant::now()),
@@ -141,7 +141,7 @@ fn decide(shard: &Shard, key: &Key, observed: &LockSnapshot) -> ExtendedDecision
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
-fn deletion_policy(shard: &Shard, key: &Key, status: &FencedLockStatus) -> Option<DeletionPolicy> {
+fn deletion_policy(shard: &Shard, key: &ObjectKey, status: &FencedLockStatus) -> Option<DeletionPolicy> {
     let policy = Some(DeletionPolicy::Open);
     let mut enforcing =
         status.boundaries.iter().filter(|entry| entry.mode == Some(GuardMode::Enforce)).peekable();
@@ -164,7 +164,7 @@ enum ApplyOutcome {
 /// raised, decides again with that error and records the result.
 async fn apply(
     shard: &Shard,
-    key: &Key,
+    key: &ObjectKey,
     observed: &mut LockSnapshot,
     decided: &mut ExtendedDecision,
 ) -> Result<ApplyOutcome, Error> {
@@ -263,7 +263,7 @@ fn activate(
             let is_owned = fence::owner(status).as_ref() == Some(&owner);
             let known = observed.activations.get(&entry.name);
             let progress = activation::activate(shard, recorded, object, &owner);
-            ended |= is_owned && matches!(progress, Some(Progress::Done(_))) && known.is_none();
+            ended |= is_owned && matches!(progress, Some(JobProgress::Done(_))) && known.is_none();
         }
     }
     ended
@@ -308,7 +308,7 @@ fn has_unwatched_pod(shard: &Shard, observed: &LockSnapshot) -> bool {
 }
 
 /// Reports the error of a malformed lock in its status. Leaves its epoch and grant unchanged.
-async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<RequeueAfter, Error> {
+async fn malformed(shard: &Shard, key: &ObjectKey, invalid: &Malformed) -> Result<RequeueAfter, Error> {
     let Some(object) = status::get_raw::<FencedLock>(&shard.client, key).await? else { return Ok(None) };
     let errors = schema::check("FencedLock", &object.data);
     let message = errors.first().map_or_else(|| invalid.error.clone(), ToString::to_string);
@@ -330,7 +330,7 @@ async fn malformed(shard: &Shard, key: &Key, invalid: &Malformed) -> Result<Requ
 }
 
 /// Records a failed reconcile and returns the retry delay, which is longer if the error needs a manual fix.
-fn after_error(shard: &Shard, key: &Key, error: &Error) -> Duration {
+fn after_error(shard: &Shard, key: &ObjectKey, error: &Error) -> Duration {
     shard.metrics.reconcile_failed(ReconcileKind::Lock, error.category());
     tracing::warn!(object = %key, category = error.category(), %error, "could not reconcile a lock");
     if error.is_retryable() { Duration::from_secs(2) } else { POLL_INTERVAL }

@@ -7,7 +7,9 @@ use fencedlock_core::api::LenientLease;
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::Api;
 
-use crate::{decide::events::EventDraft, objects::key::Key, shard::Shard, state::watch_health::WatchState};
+use crate::{
+    decide::events::EventDraft, objects::key::ObjectKey, shard::Shard, state::watch_health::WatchState,
+};
 
 /// Periodically reports Leases that have no FencedLock. Never returns.
 pub(crate) async fn report_periodically(shard: Arc<Shard>) {
@@ -45,7 +47,7 @@ pub(crate) async fn report_periodically(shard: Arc<Shard>) {
 }
 
 /// Reads one Lease from the API server and publishes its Event.
-async fn report_lease(shard: &Shard, key: &Key) -> kube::Result<()> {
+async fn report_lease(shard: &Shard, key: &ObjectKey) -> kube::Result<()> {
     let (namespace, name) = key.parts();
     let leases: Api<LenientLease> = Api::namespaced(shard.client.clone(), namespace);
     let Some(lease) = leases.get_opt(name).await?.map(Lease::from) else { return Ok(()) };

@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 /// The state of a background job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Progress<R> {
+pub(crate) enum JobProgress<R> {
     /// The first attempt is running.
     Running,
     /// The job succeeded.
@@ -33,7 +33,7 @@ pub(crate) enum Progress<R> {
     Failed(JobFailure, Duration),
 }
 
-impl<R> Progress<R> {
+impl<R> JobProgress<R> {
     /// The remaining backoff, if the job failed.
     pub(crate) const fn retry_after(&self) -> Option<Duration> {
         match self {
@@ -125,13 +125,13 @@ struct Job<T, R> {
 
 impl<T, R: Clone> Job<T, R> {
     /// The job's state. A running retry still reports the previous failure.
-    fn progress(&self) -> Progress<R> {
+    fn progress(&self) -> JobProgress<R> {
         match &self.state {
-            JobState::Running(None) => Progress::Running,
-            JobState::Running(Some(cause)) => Progress::Failed(cause.clone(), MAX_BACKOFF),
-            JobState::Done(result) => Progress::Done(result.clone()),
+            JobState::Running(None) => JobProgress::Running,
+            JobState::Running(Some(cause)) => JobProgress::Failed(cause.clone(), MAX_BACKOFF),
+            JobState::Done(result) => JobProgress::Done(result.clone()),
             JobState::Failed { cause, retry_at } => {
-                Progress::Failed(cause.clone(), retry_at.saturating_duration_since(Instant::now()))
+                JobProgress::Failed(cause.clone(), retry_at.saturating_duration_since(Instant::now()))
             }
         }
     }
@@ -196,7 +196,7 @@ where
         id: &T,
         work: impl FnOnce() -> F,
         wake: impl FnOnce() + Send + 'static,
-    ) -> Progress<R>
+    ) -> JobProgress<R>
     where
         F: Future<Output = Result<R, JobFailure>> + Send + 'static,
     {
@@ -250,7 +250,7 @@ where
     }
 
     /// Returns the state of the job for this ID without starting it.
-    pub(crate) fn peek(&self, key: &K, id: &T) -> Option<Progress<R>> {
+    pub(crate) fn peek(&self, key: &K, id: &T) -> Option<JobProgress<R>> {
         let jobs = self.all.lock();
         jobs.get(key).filter(|job| job.id == *id).map(Job::progress)
     }
@@ -317,12 +317,12 @@ mod tests {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (woken, wait) = oneshot::channel();
         let outcome = jobs.get_or_start(&1, &1, || async { Ok(7) }, move || woken.send(()).unwrap());
-        assert_eq!(outcome, Progress::Running);
+        assert_eq!(outcome, JobProgress::Running);
         wait.await.unwrap();
-        assert_eq!(jobs.get_or_start(&1, &1, || async { Ok(8) }, || ()), Progress::Done(7));
+        assert_eq!(jobs.get_or_start(&1, &1, || async { Ok(8) }, || ()), JobProgress::Done(7));
         assert_eq!(
             jobs.get_or_start(&1, &2, || async { Ok(9) }, || ()),
-            Progress::Running,
+            JobProgress::Running,
             "another ID starts another job"
         );
     }
@@ -333,10 +333,10 @@ mod tests {
         let (end, ends) = oneshot::channel();
         jobs.get_or_start(&1, &1, || async { ends.await.map_err(|e| e.to_string().into()) }, || ());
         jobs.wait_until_idle(&[1], Duration::from_millis(1)).await;
-        assert_eq!(jobs.peek(&1, &1), Some(Progress::Running));
+        assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
         end.send(7).unwrap();
         jobs.wait_until_idle(&[1, 2], Duration::from_mins(1)).await;
-        assert_eq!(jobs.peek(&1, &1), Some(Progress::Done(7)));
+        assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Done(7)));
     }
 
     #[tokio::test]
@@ -354,7 +354,7 @@ mod tests {
         jobs.get_or_start(&1, &1, std::future::pending::<Result<u8, JobFailure>>, || ());
         end.send(7).unwrap();
         wait.await.unwrap();
-        assert_eq!(jobs.peek(&1, &1), Some(Progress::Running));
+        assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
     }
 
     #[tokio::test]
@@ -376,7 +376,7 @@ mod tests {
         jobs.wait_until_idle(&[1], Duration::from_mins(1)).await;
         let outcome = jobs.peek(&1, &1);
         assert!(
-            matches!(&outcome, Some(Progress::Failed(failure, _)) if failure.cause.contains("on purpose")),
+            matches!(&outcome, Some(JobProgress::Failed(failure, _)) if failure.cause.contains("on purpose")),
             "{outcome:?}"
         );
     }
@@ -394,7 +394,7 @@ mod tests {
         wait.await.unwrap();
         let outcome = jobs.get_or_start(&1, &1, || async { Ok(7) }, || ());
         assert!(
-            matches!(&outcome, Progress::Failed(failure, wait) if failure.cause == "down" && *wait <= MIN_BACKOFF),
+            matches!(&outcome, JobProgress::Failed(failure, wait) if failure.cause == "down" && *wait <= MIN_BACKOFF),
             "{outcome:?}"
         );
         assert_eq!(

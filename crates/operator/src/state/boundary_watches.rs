@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use super::reachability::Reachability;
-use crate::objects::key::{Key, SpecVersion};
+use crate::objects::key::{ObjectKey, SpecVersion};
 
 /// The watch of one generation of a boundary.
 struct Watch {
@@ -20,14 +20,14 @@ struct Watch {
 
 /// The watches, by boundary.
 #[derive(Default)]
-pub(crate) struct BoundaryWatches(Mutex<HashMap<Key, Watch>>);
+pub(crate) struct BoundaryWatches(Mutex<HashMap<ObjectKey, Watch>>);
 
 impl BoundaryWatches {
     /// Starts watching the boundary's current generation, unless it is already watched. `callbacks` returns
     /// the callback for changes, and one that is called when the store's reachability changes.
     pub(crate) fn follow<W: Fn() + Send + Sync + 'static>(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         version: SpecVersion,
         backend: &dyn Backend,
         callbacks: impl FnOnce() -> (ChangeCallback, W),
@@ -47,7 +47,7 @@ impl BoundaryWatches {
     }
 
     /// Whether the boundary's store answers, or the error with which it stopped. `None` until that is known.
-    pub(crate) fn answers(&self, key: &Key) -> Option<Result<(), String>> {
+    pub(crate) fn answers(&self, key: &ObjectKey) -> Option<Result<(), String>> {
         self.0.lock().get(key)?.reachability.lock().state()
     }
 
@@ -57,7 +57,7 @@ impl BoundaryWatches {
     }
 
     /// Stops watching a deleted boundary.
-    pub(crate) fn forget(&self, key: &Key) {
+    pub(crate) fn forget(&self, key: &ObjectKey) {
         self.0.lock().remove(key);
     }
 }

@@ -16,8 +16,8 @@ use tokio::sync::watch;
 use super::compressed::{Compressed, Compressor};
 use crate::objects::{
     display::DisplayDigest,
-    key::{Key, key_of},
-    parsed::Parsed,
+    key::{ObjectKey, key_of},
+    parsed::ParsedObject,
     summary::Summarise,
 };
 
@@ -31,7 +31,7 @@ pub(crate) struct Cache<K: Summarise> {
 #[derive(Debug)]
 struct Inner<S> {
     /// Entries are boxed so that the hash table's unused slots stay small.
-    objects: HashMap<Key, Box<Entry<S>>>,
+    objects: HashMap<ObjectKey, Box<Entry<S>>>,
     compressor: Compressor,
 }
 
@@ -63,7 +63,7 @@ impl<S> Entry<S> {
         matches!((version(object), self.version), (Some(incoming), Some(cached)) if incoming < cached)
     }
 
-    fn replace<K>(&mut self, object: &Parsed<K>, compressor: &mut Compressor)
+    fn replace<K>(&mut self, object: &ParsedObject<K>, compressor: &mut Compressor)
     where
         K: Summarise<Summary = S> + Resource<DynamicType = ()>,
     {
@@ -84,17 +84,17 @@ impl<K: Summarise> Default for Cache<K> {
 
 impl<K: Summarise> Cache<K> {
     /// Whether the cache contains this key.
-    pub(crate) fn contains(&self, key: &Key) -> bool {
+    pub(crate) fn contains(&self, key: &ObjectKey) -> bool {
         self.inner.lock().objects.contains_key(key)
     }
 
     /// Whether the object is cached and its summary matches the predicate.
-    pub(crate) fn matches(&self, key: &Key, predicate: impl FnOnce(&K::Summary) -> bool) -> bool {
+    pub(crate) fn matches(&self, key: &ObjectKey, predicate: impl FnOnce(&K::Summary) -> bool) -> bool {
         self.inner.lock().objects.get(key).is_some_and(|entry| predicate(&entry.summary))
     }
 
     /// The keys of the objects that match the predicate.
-    pub(crate) fn keys(&self, predicate: impl Fn(&Key, &K::Summary) -> bool) -> Vec<Key> {
+    pub(crate) fn keys(&self, predicate: impl Fn(&ObjectKey, &K::Summary) -> bool) -> Vec<ObjectKey> {
         let inner = self.inner.lock();
         inner
             .objects
@@ -110,12 +110,12 @@ impl<K: Summarise> Cache<K> {
     }
 
     /// Calls `visit` with an object's derived data. Returns `None` if the object is not cached.
-    pub(crate) fn derived<R>(&self, key: &Key, visit: impl FnOnce(&mut DerivedData) -> R) -> Option<R> {
+    pub(crate) fn derived<R>(&self, key: &ObjectKey, visit: impl FnOnce(&mut DerivedData) -> R) -> Option<R> {
         self.inner.lock().objects.get_mut(key).map(|entry| visit(&mut entry.derived))
     }
 
     /// Removes a deleted object.
-    pub(crate) fn remove(&self, key: &Key) {
+    pub(crate) fn remove(&self, key: &ObjectKey) {
         self.inner.lock().objects.remove(key);
     }
 
@@ -129,7 +129,7 @@ impl<K: Summarise> Cache<K> {
     }
 
     /// Completes a relist. Removes the objects that it did not include, and returns their keys.
-    pub(crate) fn finish_relist(&self) -> Vec<Key> {
+    pub(crate) fn finish_relist(&self) -> Vec<ObjectKey> {
         let gone =
             self.inner.lock().objects.extract_if(|_, entry| !entry.listed).map(|(key, _)| key).collect();
         self.is_listed.send_replace(true);
@@ -150,7 +150,7 @@ impl<K: Summarise> Cache<K> {
 
 impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
     /// Stores an object from the watch. Returns the cache's own key, so that callers share its allocation.
-    pub(crate) fn put(&self, object: &Parsed<K>, from_relist: bool) -> Key {
+    pub(crate) fn put(&self, object: &ParsedObject<K>, from_relist: bool) -> ObjectKey {
         let mut inner = self.inner.lock();
         let Inner { objects, compressor } = &mut *inner;
         match objects.entry(key_of(object)) {
@@ -186,7 +186,7 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
         K: Serialize,
     {
         // The object was parsed from JSON, so it can be serialized.
-        let Ok(object) = Parsed::from_object(object) else { return };
+        let Ok(object) = ParsedObject::from_object(object) else { return };
         let mut inner = self.inner.lock();
         let Inner { objects, compressor } = &mut *inner;
         // Do not reinsert an object that was deleted meanwhile.
@@ -196,10 +196,10 @@ impl<K: Summarise + Resource<DynamicType = ()> + DeserializeOwned> Cache<K> {
     }
 
     /// Returns the latest cached version of an object.
-    pub(crate) fn get(&self, key: &Key) -> Option<Parsed<K>> {
+    pub(crate) fn get(&self, key: &ObjectKey) -> Option<ParsedObject<K>> {
         let text = self.inner.lock().objects.get(key)?.text.decompress().ok()?;
         // This JSON was already parsed once, before it was compressed.
-        Parsed::from_json(String::from_utf8(text).ok()?.into()).ok()
+        ParsedObject::from_json(String::from_utf8(text).ok()?.into()).ok()
     }
 }
 
@@ -214,7 +214,7 @@ mod tests {
 
     use super::*;
 
-    fn lock(name: &str, rest: &serde_json::Value) -> Parsed<FencedLock> {
+    fn lock(name: &str, rest: &serde_json::Value) -> ParsedObject<FencedLock> {
         let mut object = json!({"metadata": {"name": name, "namespace": "n"}, "spec": {
             "class": "EfficiencyOnly", "coordinator": {"lease": {"name": name}}, "writeBoundaries": ["b"]}});
         object.as_object_mut().unwrap().extend(rest.as_object().unwrap().clone());
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn object_is_cached_until_deleted_or_missing_from_a_relist() {
         let cache = Cache::default();
-        let key = |name: &str| Key::new("n", name);
+        let key = |name: &str| ObjectKey::new("n", name);
         let status = json!({"status": {"verdict": "NotRequired", "epoch": 7}});
         for object in
             [lock("a", &status), lock("b", &json!({})), lock("c", &json!({"spec": {"class": "Teapot"}}))]
@@ -234,8 +234,9 @@ mod tests {
         assert!(!cache.is_listed());
         assert_eq!(cache.finish_relist(), []);
         assert!(cache.is_listed());
-        let value =
-            |object: &Parsed<FencedLock>| serde_json::to_value(object.object.as_ref().unwrap()).unwrap();
+        let value = |object: &ParsedObject<FencedLock>| {
+            serde_json::to_value(object.object.as_ref().unwrap()).unwrap()
+        };
         assert_eq!(value(&cache.get(&key("a")).unwrap()), value(&lock("a", &status)));
         assert!(cache.get(&key("c")).unwrap().object.unwrap_err().error.contains("Teapot"));
         cache.derived(&key("a"), |derived| derived.highest_epoch = Some((1, Epoch::FIRST)));
@@ -263,7 +264,7 @@ mod tests {
     #[test]
     fn stale_event_does_not_overwrite_an_own_write() {
         let cache = Cache::<FencedLock>::default();
-        let key = Key::new("n", "a");
+        let key = ObjectKey::new("n", "a");
         let at = |version: &str| {
             lock("a", &json!({"metadata": {"name": "a", "namespace": "n", "resourceVersion": version}}))
         };

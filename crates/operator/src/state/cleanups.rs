@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::objects::key::Key;
+use crate::objects::key::ObjectKey;
 
 /// The number of deleted boundaries of one store that are handled at once.
 const CONCURRENCY_PER_STORE: usize = 2;
@@ -29,7 +29,7 @@ pub(crate) type Gate = Arc<RwLock<()>>;
 pub(crate) struct Cleanups {
     tasks: Mutex<JoinSet<()>>,
     /// Not a [`WeakMap`], which scans all entries at each insertion: every examination asks for a gate.
-    gates: Mutex<HashMap<Key, Weak<RwLock<()>>>>,
+    gates: Mutex<HashMap<ObjectKey, Weak<RwLock<()>>>>,
     queues: WeakMap<String, Semaphore>,
     /// Cancelled once the shards have stopped.
     pub(crate) stopping: CancellationToken,
@@ -50,7 +50,7 @@ impl Cleanups {
         while tasks.join_next().await.is_some() {}
     }
 
-    pub(crate) fn gate(&self, boundary: &Key) -> Gate {
+    pub(crate) fn gate(&self, boundary: &ObjectKey) -> Gate {
         let mut gates = self.gates.lock();
         gates.get(boundary).and_then(Weak::upgrade).unwrap_or_else(|| {
             if gates.len() == gates.capacity() {

@@ -17,11 +17,11 @@ use fencedlock_store::{PermissionReader, StoreError, limiter::ConnectionLimiter,
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
-    background::Progress, guard_index::GuardIndex, interner::Interner, periodic::PeriodicJob,
+    background::JobProgress, guard_index::GuardIndex, interner::Interner, periodic::PeriodicJob,
     schedule::next_slot,
 };
 use crate::{
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
     queue::Queue,
 };
 
@@ -159,7 +159,7 @@ impl CoverageChecks {
     }
 
     /// Makes a new read of the permissions due.
-    pub(crate) fn invalidate(&self, key: &Key) {
+    pub(crate) fn invalidate(&self, key: &ObjectKey) {
         self.records.with(key, |record| record.is_due = true);
     }
 
@@ -242,19 +242,19 @@ impl CoverageChecks {
     /// Stores the result of a finished read. Returns the backoff if it failed.
     fn store(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         record: &mut CoverageRecord,
-        progress: Progress<SharedPermissions>,
+        progress: JobProgress<SharedPermissions>,
         queue: &Queue,
         now: Instant,
     ) -> Option<Duration> {
         match progress {
-            Progress::Running => None,
-            Progress::Failed(failure, backoff) => {
+            JobProgress::Running => None,
+            JobProgress::Failed(failure, backoff) => {
                 record.failure = Some(Finding::failed_check(failure.cause, failure.fault));
                 Some(backoff)
             }
-            Progress::Done(permissions) => {
+            JobProgress::Done(permissions) => {
                 let accounts: Vec<_> =
                     permissions.writers.iter().map(|writer| coverage::GuardId::account(writer)).collect();
                 let targets = permissions.writable.iter().flatten().flat_map(|writable| &writable.guard_ids);
@@ -270,7 +270,7 @@ impl CoverageChecks {
     }
 
     /// Whether permissions are being read.
-    pub(crate) fn is_running(&self, key: &Key) -> bool {
+    pub(crate) fn is_running(&self, key: &ObjectKey) -> bool {
         self.records.jobs.is_running(key)
     }
 
@@ -295,7 +295,7 @@ impl CoverageChecks {
     }
 
     /// Drops the state of a boundary that was deleted or is no longer examined.
-    pub(crate) fn forget(&self, key: &Key) {
+    pub(crate) fn forget(&self, key: &ObjectKey) {
         self.records.forget(key);
         self.guards.remove(key);
     }

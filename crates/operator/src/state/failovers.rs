@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 use crate::{
     decide::failover,
-    objects::key::{Key, key_of},
+    objects::key::{ObjectKey, key_of},
 };
 
 /// How long the evidence of a deleted boundary waits for a successor of the same name.
@@ -27,7 +27,7 @@ const MAX_UNWRITTEN: usize = 32;
 
 /// What this process knows about each boundary's standbys and promotions.
 #[derive(Default)]
-pub(crate) struct Failovers(Mutex<HashMap<Key, Box<Memory>>>);
+pub(crate) struct Failovers(Mutex<HashMap<ObjectKey, Box<Memory>>>);
 
 struct Memory {
     uid: Option<String>,
@@ -122,7 +122,7 @@ impl Failovers {
     /// Applies the readings after the last one, and returns what is known. `None` before [`Self::follow`].
     pub(crate) fn update(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         readings_after: impl FnOnce(Instant) -> Vec<(Instant, Replication)>,
     ) -> Option<ReplicationStatus> {
         let mut all = self.0.lock();
@@ -142,19 +142,19 @@ impl Failovers {
     }
 
     /// What is known, without new readings.
-    pub(crate) fn get(&self, key: &Key) -> Option<ReplicationStatus> {
+    pub(crate) fn get(&self, key: &ObjectKey) -> Option<ReplicationStatus> {
         self.0.lock().get(key).map(|memory| memory.known.clone())
     }
 
     /// Records that the highest epoch of the boundary's keys fell.
-    pub(crate) fn keys_rolled_back(&self, key: &Key) {
+    pub(crate) fn keys_rolled_back(&self, key: &ObjectKey) {
         if let Some(memory) = self.0.lock().get_mut(key) {
             failover::keys_rolled_back(&mut memory.known, memory.floor);
         }
     }
 
     /// Whether `next` alone is a reason to write the status. The first identity of a server is none.
-    pub(crate) fn needs_write(&self, key: &Key, next: Option<&ReplicationStatus>) -> bool {
+    pub(crate) fn needs_write(&self, key: &ObjectKey, next: Option<&ReplicationStatus>) -> bool {
         let all = self.0.lock();
         let Some((memory, next)) = all.get(key).zip(next) else { return false };
         let is_news = memory.recorded.as_ref().map_or_else(
@@ -167,7 +167,7 @@ impl Failovers {
     /// Records that `sent` was written, and that the API server stored it as `stored`.
     pub(crate) fn mark_written(
         &self,
-        key: &Key,
+        key: &ObjectKey,
         sent: Option<ReplicationStatus>,
         stored: Option<ReplicationStatus>,
     ) {
@@ -180,7 +180,7 @@ impl Failovers {
     }
 
     /// Keeps only the evidence of a deleted boundary.
-    pub(crate) fn deleted(&self, key: &Key) {
+    pub(crate) fn deleted(&self, key: &ObjectKey) {
         let mut all = self.0.lock();
         let Some(mut memory) = all.remove(key).filter(|memory| failover::has_evidence(&memory.known)) else {
             return;

@@ -16,7 +16,7 @@ use k8s_openapi::jiff::Timestamp;
 use litemap::LiteMap;
 use parking_lot::Mutex;
 
-use crate::objects::{fingerprint::fingerprint, key::Key};
+use crate::objects::{fingerprint::fingerprint, key::ObjectKey};
 
 /// The state of an object that locks can follow.
 pub(crate) trait Followable: Clone {
@@ -54,7 +54,7 @@ enum LapseNotice {
 
 struct Entry<T: Followable> {
     /// The locks that follow the object, each with the baseline from its last reconcile.
-    followers: LiteMap<Key, Option<Lookup<T::Baseline>>>,
+    followers: LiteMap<ObjectKey, Option<Lookup<T::Baseline>>>,
     /// The latest state, or `None` if it is unknown.
     latest: Option<Lookup<T>>,
     /// Whether the current relist has returned this object.
@@ -105,7 +105,7 @@ impl<T: Followable> Entry<T> {
         had_expired
     }
 
-    fn set_baseline(&mut self, lock: &Key, seen: &Lookup<T>, baseline: impl FnOnce(&T) -> T) {
+    fn set_baseline(&mut self, lock: &ObjectKey, seen: &Lookup<T>, baseline: impl FnOnce(&T) -> T) {
         let used = match seen {
             Lookup::Found(state) => Lookup::Found(baseline(state).to_baseline()),
             Lookup::Missing => Lookup::Missing,
@@ -116,7 +116,7 @@ impl<T: Followable> Entry<T> {
     }
 
     /// The followers that the latest state requires to be reconciled.
-    fn wake(&self) -> Vec<Key> {
+    fn wake(&self) -> Vec<ObjectKey> {
         self.followers
             .iter()
             .filter(|(_, used)| self.needs_reconcile(used.as_ref()))
@@ -138,8 +138,8 @@ pub(crate) enum Lookup<T> {
 pub(crate) struct Followed<T: Followable>(Mutex<Inner<T>>);
 
 struct Inner<T: Followable> {
-    entries: HashMap<Key, Box<Entry<T>>>,
-    followed_by_lock: HashMap<Key, Key>,
+    entries: HashMap<ObjectKey, Box<Entry<T>>>,
+    followed_by_lock: HashMap<ObjectKey, ObjectKey>,
     /// The number of expiries since the last call to `take_expiry_count`.
     expiry_count: u64,
 }
@@ -153,7 +153,7 @@ impl<T: Followable> Default for Followed<T> {
 impl<T: Followable> Followed<T> {
     /// Makes `lock` follow only this object, or none. No later event for the object is lost. If this is a
     /// change, returns the other followers of the old and the new object.
-    pub(crate) fn follow(&self, lock: &Key, object: Option<&Key>) -> Vec<Key> {
+    pub(crate) fn follow(&self, lock: &ObjectKey, object: Option<&ObjectKey>) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let mut others = Vec::new();
         if inner.followed_by_lock.get(lock) == object {
@@ -191,20 +191,20 @@ impl<T: Followable> Followed<T> {
     }
 
     /// The locks that follow an object, in the order of their names.
-    pub(crate) fn followers(&self, object: &Key) -> Vec<Key> {
+    pub(crate) fn followers(&self, object: &ObjectKey) -> Vec<ObjectKey> {
         let inner = self.0.lock();
         inner.entries.get(object).map_or_else(Vec::new, |entry| entry.followers.keys().cloned().collect())
     }
 
     /// The object that a lock follows, and its latest state if that is known.
-    pub(crate) fn followed_by(&self, lock: &Key) -> Option<(Key, Lookup<T>)> {
+    pub(crate) fn followed_by(&self, lock: &ObjectKey) -> Option<(ObjectKey, Lookup<T>)> {
         let inner = self.0.lock();
         let object = inner.followed_by_lock.get(lock)?;
         Some((object.clone(), inner.entries.get(object)?.latest.clone()?))
     }
 
     /// Whether a lock follows an object.
-    pub(crate) fn is_followed(&self, object: &Key) -> bool {
+    pub(crate) fn is_followed(&self, object: &ObjectKey) -> bool {
         self.0.lock().entries.contains_key(object)
     }
 
@@ -212,8 +212,8 @@ impl<T: Followable> Followed<T> {
     /// `baseline`.
     pub(crate) fn cached(
         &self,
-        lock: &Key,
-        object: &Key,
+        lock: &ObjectKey,
+        object: &ObjectKey,
         baseline: impl FnOnce(&T) -> T,
     ) -> Option<Lookup<T>> {
         let mut inner = self.0.lock();
@@ -224,7 +224,7 @@ impl<T: Followable> Followed<T> {
     }
 
     /// Begins an uncached read. Returns the event count to pass to [`Followed::read`].
-    pub(crate) fn begin_read(&self, object: &Key) -> u64 {
+    pub(crate) fn begin_read(&self, object: &ObjectKey) -> u64 {
         self.0.lock().entries.get(object).map_or(0, |entry| entry.events)
     }
 
@@ -232,12 +232,12 @@ impl<T: Followable> Followed<T> {
     /// relevant event is newer than the read.
     pub(crate) fn read(
         &self,
-        lock: &Key,
-        object: &Key,
+        lock: &ObjectKey,
+        object: &ObjectKey,
         event_count: u64,
         seen: &Lookup<T>,
         baseline: impl FnOnce(&T) -> T,
-    ) -> Vec<Key> {
+    ) -> Vec<ObjectKey> {
         let inner = &mut *self.0.lock();
         let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
         let newer_event = match (seen, &entry.latest) {
@@ -253,7 +253,7 @@ impl<T: Followable> Followed<T> {
     }
 
     /// Records a watch event. Returns the locks to reconcile: none for a renewal.
-    pub(crate) fn apply_event(&self, object: &Key, state: T, from_relist: bool) -> Vec<Key> {
+    pub(crate) fn apply_event(&self, object: &ObjectKey, state: T, from_relist: bool) -> Vec<ObjectKey> {
         let inner = &mut *self.0.lock();
         let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
         entry.listed = true;
@@ -276,14 +276,14 @@ impl<T: Followable> Followed<T> {
     }
 
     /// Whether the object that a lock follows was not renewed in time, by this process's clock.
-    pub(crate) fn has_lapsed(&self, lock: &Key, now: Instant) -> bool {
+    pub(crate) fn has_lapsed(&self, lock: &ObjectKey, now: Instant) -> bool {
         let inner = self.0.lock();
         let entry = inner.followed_by_lock.get(lock).and_then(|object| inner.entries.get(object));
         entry.is_some_and(|entry| entry.is_expired(LAPSE_MARGIN, now))
     }
 
     /// The followers of the objects that have lapsed since the last call.
-    pub(crate) fn take_lapsed(&self, now: Instant) -> Vec<Key> {
+    pub(crate) fn take_lapsed(&self, now: Instant) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let mut followers = Vec::new();
         for entry in inner.entries.values_mut() {
@@ -296,7 +296,7 @@ impl<T: Followable> Followed<T> {
     }
 
     /// Makes the next renewal of an object wake its followers, because one of them reports a lapse.
-    pub(crate) fn wake_at_renewal(&self, object: &Key) {
+    pub(crate) fn wake_at_renewal(&self, object: &ObjectKey) {
         let mut inner = self.0.lock();
         if let Some(entry) = inner.entries.get_mut(object) {
             entry.lapse_notice = LapseNotice::Published;
@@ -305,7 +305,7 @@ impl<T: Followable> Followed<T> {
 
     /// Clears the state of an object that could not be parsed. Returns its followers, which must read it
     /// again.
-    pub(crate) fn unreadable(&self, object: &Key) -> Vec<Key> {
+    pub(crate) fn unreadable(&self, object: &ObjectKey) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
         entry.latest = None;
@@ -315,7 +315,7 @@ impl<T: Followable> Followed<T> {
     }
 
     /// Records a deletion. Returns the locks to reconcile.
-    pub(crate) fn deleted(&self, object: &Key, last: &T) -> Vec<Key> {
+    pub(crate) fn deleted(&self, object: &ObjectKey, last: &T) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let Some(entry) = inner.entries.get_mut(object) else { return Vec::new() };
         if matches!(&entry.latest, Some(Lookup::Found(known)) if last.is_older_than(known)) {
@@ -333,7 +333,7 @@ impl<T: Followable> Followed<T> {
 
     /// Completes a relist. Returns the followers of the objects that it did not include, which must read them
     /// again.
-    pub(crate) fn finish_relist(&self) -> Vec<Key> {
+    pub(crate) fn finish_relist(&self) -> Vec<ObjectKey> {
         let mut inner = self.0.lock();
         let mut followers = BTreeSet::new();
         for entry in inner.entries.values_mut().filter(|entry| !entry.listed) {
@@ -456,8 +456,8 @@ mod tests {
         }
     }
 
-    fn key(name: &str) -> Key {
-        Key::new("ns", name)
+    fn key(name: &str) -> ObjectKey {
+        ObjectKey::new("ns", name)
     }
 
     fn test_object(version: u64, owner: &'static str) -> TestObject {
@@ -470,7 +470,7 @@ mod tests {
         followed
     }
 
-    fn read(followed: &Followed<TestObject>, seen: &Lookup<TestObject>) -> Vec<Key> {
+    fn read(followed: &Followed<TestObject>, seen: &Lookup<TestObject>) -> Vec<ObjectKey> {
         let event_count = followed.begin_read(&key("lease"));
         followed.read(&key("lock"), &key("lease"), event_count, seen, Clone::clone)
     }

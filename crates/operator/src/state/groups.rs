@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 
-use crate::objects::key::Key;
+use crate::objects::key::ObjectKey;
 
 /// Members of groups; each member is in at most one.
 #[derive(Debug, Default)]
@@ -13,13 +13,13 @@ pub(crate) struct Groups(Mutex<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     /// Sorted, without spare capacity: there are thousands of groups, each with a few members.
-    members: HashMap<Key, Vec<Key>>,
-    group_of: HashMap<Key, Key>,
+    members: HashMap<ObjectKey, Vec<ObjectKey>>,
+    group_of: HashMap<ObjectKey, ObjectKey>,
 }
 
 impl Groups {
     /// Puts a member into a group, or into none. Returns the group that it left.
-    pub(crate) fn put(&self, member: &Key, group: Option<&Key>) -> Option<Key> {
+    pub(crate) fn put(&self, member: &ObjectKey, group: Option<&ObjectKey>) -> Option<ObjectKey> {
         let mut inner = self.0.lock();
         let old = inner.group_of.remove(member);
         if let Some(old) = &old
@@ -40,7 +40,7 @@ impl Groups {
     }
 
     /// The members of a group, in the order of their names.
-    pub(crate) fn members(&self, group: &Key) -> Vec<Key> {
+    pub(crate) fn members(&self, group: &ObjectKey) -> Vec<ObjectKey> {
         self.0.lock().members.get(group).cloned().unwrap_or_default()
     }
 }
@@ -49,8 +49,8 @@ impl Groups {
 mod tests {
     use super::*;
 
-    fn key(name: &str) -> Key {
-        Key::new("ns", name)
+    fn key(name: &str) -> ObjectKey {
+        ObjectKey::new("ns", name)
     }
 
     #[test]

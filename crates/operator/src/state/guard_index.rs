@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::interner::Interner;
 use crate::{
-    objects::{fingerprint::fingerprint, key::Key},
+    objects::{fingerprint::fingerprint, key::ObjectKey},
     queue::Queue,
 };
 
@@ -26,10 +26,10 @@ pub(crate) struct GuardIndex(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    published: HashMap<Key, (Guard, Vec<GuardId>)>,
-    by_id: HashMap<GuardId, BTreeMap<Key, Guard>>,
+    published: HashMap<ObjectKey, (Guard, Vec<GuardId>)>,
+    by_id: HashMap<GuardId, BTreeMap<ObjectKey, Guard>>,
     /// The hashes of the IDs that each boundary depends on. A collision only causes a needless reconcile.
-    subscribers: HashMap<Key, (Queue, Arc<BTreeSet<u64>>)>,
+    subscribers: HashMap<ObjectKey, (Queue, Arc<BTreeSet<u64>>)>,
     subscriptions: Interner<BTreeSet<u64>>,
 }
 
@@ -40,7 +40,7 @@ impl GuardIndex {
     }
 
     /// Replaces or removes the entry of a boundary, and requeues the other boundaries that depend on it.
-    pub(crate) fn publish(&self, key: &Key, entry: Option<(Guard, Vec<GuardId>)>) {
+    pub(crate) fn publish(&self, key: &ObjectKey, entry: Option<(Guard, Vec<GuardId>)>) {
         let mut inner = self.0.lock();
         if inner.published.get(key) == entry.as_ref() {
             return;
@@ -74,7 +74,7 @@ impl GuardIndex {
             .iter()
             .filter(|(subscriber, (_, ids))| *subscriber != key && changed.iter().any(|id| ids.contains(id)))
             .collect();
-        let is_proven = |key: &Key| inner.published.get(key).is_some_and(|(guard, _)| guard.is_proven);
+        let is_proven = |key: &ObjectKey| inner.published.get(key).is_some_and(|(guard, _)| guard.is_proven);
         // No further good news is expected from these boundaries, so there is nothing to wait for.
         let is_last_proof = was_known && is_proven(key) && affected.iter().all(|(key, _)| is_proven(key));
         let steps = if is_last_proof { 1 } else { u32::try_from(affected.len()).unwrap_or(u32::MAX) };
@@ -86,14 +86,19 @@ impl GuardIndex {
     }
 
     /// Replaces the IDs that a boundary depends on.
-    pub(crate) fn subscribe<'a>(&self, key: &Key, queue: &Queue, ids: impl Iterator<Item = &'a GuardId>) {
+    pub(crate) fn subscribe<'a>(
+        &self,
+        key: &ObjectKey,
+        queue: &Queue,
+        ids: impl Iterator<Item = &'a GuardId>,
+    ) {
         let mut inner = self.0.lock();
         let ids = inner.subscriptions.intern(ids.map(fingerprint).collect());
         inner.subscribers.insert(key.clone(), (queue.clone(), ids));
     }
 
     /// Removes the entry and the subscription of a boundary.
-    pub(crate) fn remove(&self, key: &Key) {
+    pub(crate) fn remove(&self, key: &ObjectKey) {
         self.publish(key, None);
         self.0.lock().subscribers.remove(key);
     }
@@ -115,12 +120,12 @@ mod tests {
         let (index, queue, id) = (GuardIndex::default(), Queue::default(), GuardId::trigger("t"));
         let publish = |is_proven| {
             index.publish(
-                &Key::new("n", "a"),
+                &ObjectKey::new("n", "a"),
                 Some((Guard::new("n", "a", &spec, is_proven), vec![id.clone()])),
             );
         };
         publish(false);
-        index.subscribe(&Key::new("n", "b"), &queue, [&id].into_iter());
+        index.subscribe(&ObjectKey::new("n", "b"), &queue, [&id].into_iter());
         for (is_proven, delay) in [(true, DELAY_PER_SUBSCRIBER), (false, Duration::ZERO)] {
             let (started, stop, waited) = (Instant::now(), CancellationToken::new(), Cell::new(None));
             publish(is_proven);
@@ -143,13 +148,13 @@ mod tests {
             let (index, queue, ids) = (GuardIndex::default(), Queue::default(), names.map(GuardId::trigger));
             let publish = |name, is_proven| {
                 let entry = (Guard::new("n", name, &spec, is_proven), vec![GuardId::trigger(name)]);
-                index.publish(&Key::new("n", name), Some(entry));
+                index.publish(&ObjectKey::new("n", name), Some(entry));
             };
             for name in names {
                 publish(name, false);
             }
             for name in names {
-                index.subscribe(&Key::new("n", name), &queue, ids.iter());
+                index.subscribe(&ObjectKey::new("n", name), &queue, ids.iter());
             }
             for name in &names[..proofs] {
                 publish(name, true);

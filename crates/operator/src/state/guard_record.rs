@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 use crate::objects::{
     fingerprint::fingerprint,
-    key::{Key, key_of},
+    key::{ObjectKey, key_of},
 };
 
 /// How long an opened guard is remembered. Other boundaries list it until their next examination.
@@ -21,7 +21,7 @@ const OPENED_RETENTION: Duration = Duration::from_hours(24);
 /// Identifies an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EntryId {
-    pub(crate) boundary: Key,
+    pub(crate) boundary: ObjectKey,
     pub(crate) type_: BoundaryType,
 }
 
@@ -41,14 +41,14 @@ impl EntryId {
 }
 
 /// The new entries of one ConfigMap. `None` removes an entry.
-pub(crate) type Changes = BTreeMap<EntryId, Option<RecordedGuard>>;
+pub(crate) type EntryChanges = BTreeMap<EntryId, Option<RecordedGuard>>;
 
 /// One ConfigMap.
 #[derive(Debug, Default)]
 struct Part {
     /// The lock of each entry, and the fingerprint of its value. `None` until the ConfigMap was read.
-    stored: Option<BTreeMap<EntryId, (Key, u64)>>,
-    changes: Changes,
+    stored: Option<BTreeMap<EntryId, (ObjectKey, u64)>>,
+    changes: EntryChanges,
 }
 
 /// The record, shared by all shards.
@@ -56,7 +56,7 @@ struct Part {
 pub(crate) struct GuardRecord {
     parts: Mutex<BTreeMap<String, Part>>,
     /// The boundaries whose guards this process opens or has opened, with the time of the deletion.
-    opened: Mutex<HashMap<Key, Instant>>,
+    opened: Mutex<HashMap<ObjectKey, Instant>>,
     /// The deleted namespaces among those that no watch covers.
     pub(crate) deleted_namespaces: Mutex<BTreeSet<String>>,
     /// Notified when there is work for the task that writes the record.
@@ -101,7 +101,7 @@ impl GuardRecord {
     }
 
     /// Every entry with its lock, including those that are not written yet.
-    pub(crate) fn entries(&self) -> Vec<(EntryId, Key)> {
+    pub(crate) fn entries(&self) -> Vec<(EntryId, ObjectKey)> {
         let mut entries = Vec::new();
         for part in self.parts.lock().values() {
             let unchanged = part.stored.iter().flatten().filter(|(id, _)| !part.changes.contains_key(id));
@@ -113,7 +113,7 @@ impl GuardRecord {
         entries
     }
 
-    pub(crate) fn changes(&self, config_map: &str) -> Changes {
+    pub(crate) fn changes(&self, config_map: &str) -> EntryChanges {
         self.with_part(config_map.to_owned(), |part| part.changes.clone())
     }
 
@@ -122,11 +122,12 @@ impl GuardRecord {
     }
 
     /// Stores the data of a ConfigMap, and drops those of the attempted changes that it shows.
-    pub(crate) fn store(&self, config_map: &str, data: &BTreeMap<String, String>, attempted: &Changes) {
+    pub(crate) fn store(&self, config_map: &str, data: &BTreeMap<String, String>, attempted: &EntryChanges) {
         let entry = |(key, value): (&String, &String)| {
             let guard = RecordedGuard::parse(key, value)?;
-            let id = EntryId { boundary: Key::new(&guard.namespace, &guard.boundary), type_: guard.type_ };
-            Some((id, (Key::new(&guard.namespace, &guard.lock), fingerprint(value.clone()))))
+            let id =
+                EntryId { boundary: ObjectKey::new(&guard.namespace, &guard.boundary), type_: guard.type_ };
+            Some((id, (ObjectKey::new(&guard.namespace, &guard.lock), fingerprint(value.clone()))))
         };
         let stored = data.iter().filter_map(entry).collect();
         self.with_part(config_map.to_owned(), |part| {
@@ -143,7 +144,7 @@ impl GuardRecord {
         self.parts.lock().values_mut().for_each(|part| part.stored = None);
     }
 
-    pub(crate) fn set_opened(&self, boundary: &Key, is_opened: bool) {
+    pub(crate) fn set_opened(&self, boundary: &ObjectKey, is_opened: bool) {
         let mut opened = self.opened.lock();
         if is_opened {
             opened.insert(boundary.clone(), Instant::now());
@@ -153,7 +154,7 @@ impl GuardRecord {
     }
 
     /// Whether this process opens the boundary's guard, or has opened it.
-    pub(crate) fn is_opened(&self, boundary: &Key) -> bool {
+    pub(crate) fn is_opened(&self, boundary: &ObjectKey) -> bool {
         self.opened.lock().contains_key(boundary)
     }
 
@@ -183,7 +184,7 @@ mod tests {
         let attempted = record.changes(&name);
         record.store(&name, &BTreeMap::new(), &attempted);
         assert_eq!(record.changes(&name), attempted, "the ConfigMap was full");
-        assert_eq!(record.entries(), [(id.clone(), Key::new("shop", "a"))]);
+        assert_eq!(record.entries(), [(id.clone(), ObjectKey::new("shop", "a"))]);
 
         record.store(&name, &data, &attempted);
         record.insert(&boundary);

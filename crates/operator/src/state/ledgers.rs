@@ -10,11 +10,11 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::{
-    background::{Progress, with_timeout},
+    background::{JobProgress, with_timeout},
     periodic::PeriodicJob,
     schedule::interval,
 };
-use crate::{objects::key::Key, settings::POLL_INTERVAL};
+use crate::{objects::key::ObjectKey, settings::POLL_INTERVAL};
 
 /// The minimum delay before a ledger is read again for an operation that is about to become overdue.
 const MIN_READ_DELAY: Duration = Duration::from_secs(5);
@@ -53,7 +53,7 @@ impl Ledgers {
     }
 
     /// Drops the state of a boundary that was deleted or no longer has a ledger.
-    pub(crate) fn forget(&self, key: &Key) {
+    pub(crate) fn forget(&self, key: &ObjectKey) {
         self.0.forget(key);
     }
 
@@ -69,7 +69,7 @@ impl Ledgers {
         let create = |_| LedgerRecord { due: now, latest: LedgerState::NotYet };
         self.0.drive(boundary, create, |known, run| {
             let wait = match run.collect() {
-                Some(Progress::Done(counts)) => {
+                Some(JobProgress::Done(counts)) => {
                     let next = counts.next.map_or(Duration::MAX, |next| next.max(MIN_READ_DELAY));
                     // Read again sooner if the guard is missing, since it should be installed shortly.
                     let next = if is_fenced(&counts, guards) { next } else { next.min(POLL_INTERVAL) };
@@ -77,12 +77,12 @@ impl Ledgers {
                     known.latest = LedgerState::Counts(counts);
                     known.due - now
                 }
-                Some(Progress::Failed(failure, wait)) => {
+                Some(JobProgress::Failed(failure, wait)) => {
                     // Discard the previous counts, which may be stale.
                     known.latest = LedgerState::Unreadable(failure.cause);
                     wait
                 }
-                Some(Progress::Running) => timeout,
+                Some(JobProgress::Running) => timeout,
                 None => known.due - now,
             };
             (known.latest.clone(), wait)

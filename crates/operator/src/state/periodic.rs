@@ -6,16 +6,16 @@ use std::collections::HashMap;
 use fencedlock_core::api::WriteBoundary;
 use parking_lot::Mutex;
 
-use super::background::{BackgroundJobs, JobFailure, Progress};
-use crate::objects::key::{Key, SpecVersion, key_of, spec_version};
+use super::background::{BackgroundJobs, JobFailure, JobProgress};
+use crate::objects::key::{ObjectKey, SpecVersion, key_of, spec_version};
 
 /// The spec that a state belongs to, or `None` if it is outdated, and the sequence number of its run.
 type RunId = (Option<SpecVersion>, u64);
 
 /// A state `S` for each boundary, and a job with the result `R`.
 pub(super) struct PeriodicJob<S, R> {
-    states: Mutex<HashMap<Key, (RunId, S)>>,
-    pub(super) jobs: BackgroundJobs<Key, RunId, R>,
+    states: Mutex<HashMap<ObjectKey, (RunId, S)>>,
+    pub(super) jobs: BackgroundJobs<ObjectKey, RunId, R>,
 }
 
 impl<S, R> Default for PeriodicJob<S, R> {
@@ -65,7 +65,7 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
     }
 
     /// Reads or changes the state, whichever spec it belongs to.
-    pub(super) fn with<T>(&self, key: &Key, work: impl FnOnce(&mut S) -> T) -> Option<T> {
+    pub(super) fn with<T>(&self, key: &ObjectKey, work: impl FnOnce(&mut S) -> T) -> Option<T> {
         self.states.lock().get_mut(key).map(|(_, state)| work(state))
     }
 
@@ -82,13 +82,13 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
     }
 
     /// Drops a state. Its run counts as running until it ends.
-    pub(super) fn abandon(&self, key: &Key) {
+    pub(super) fn abandon(&self, key: &ObjectKey) {
         self.states.lock().remove(key);
         self.jobs.abandon(key);
     }
 
     /// Drops a state and its run.
-    pub(super) fn forget(&self, key: &Key) {
+    pub(super) fn forget(&self, key: &ObjectKey) {
         self.states.lock().remove(key);
         self.jobs.forget(key);
     }
@@ -101,16 +101,16 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
 
 /// The current run of one boundary's job, including its retries.
 pub(super) struct Run<'a, R> {
-    key: Key,
+    key: ObjectKey,
     id: &'a mut RunId,
-    jobs: &'a BackgroundJobs<Key, RunId, R>,
+    jobs: &'a BackgroundJobs<ObjectKey, RunId, R>,
 }
 
 impl<R: Clone + Send + 'static> Run<'_, R> {
     /// The progress, or `None` if the run has not started. A result is returned once, a failure until a retry ends.
-    pub(super) fn collect(&mut self) -> Option<Progress<R>> {
+    pub(super) fn collect(&mut self) -> Option<JobProgress<R>> {
         let progress = self.jobs.peek(&self.key, self.id);
-        if matches!(progress, Some(Progress::Done(_))) {
+        if matches!(progress, Some(JobProgress::Done(_))) {
             self.jobs.forget(&self.key);
             self.discard();
         }

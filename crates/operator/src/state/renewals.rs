@@ -7,7 +7,7 @@ use fencedlock_core::epoch::{Holder, recorded::Grant, term::LeaseView};
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 
-use crate::objects::{fingerprint::fingerprint, key::Key};
+use crate::objects::{fingerprint::fingerprint, key::ObjectKey};
 
 /// The fingerprint of a Lease's uid and holder, and the holder's latest `renewTime`.
 type Renewal = (u64, Option<Timestamp>);
@@ -21,7 +21,7 @@ struct Seen {
 
 /// The latest renewals, by Lease.
 #[derive(Default)]
-pub(crate) struct Renewals(Mutex<HashMap<Key, Seen>>);
+pub(crate) struct Renewals(Mutex<HashMap<ObjectKey, Seen>>);
 
 fn holder_id(lease_uid: &str, holder: Option<&Holder>) -> u64 {
     fingerprint((lease_uid, holder))
@@ -33,7 +33,7 @@ fn term_id(lease: &LeaseView) -> u64 {
 
 impl Renewals {
     /// Records the next state of a Lease. `None` if it was deleted, is unreadable or is not followed.
-    pub(crate) fn record(&self, key: &Key, lease: Option<&LeaseView>) {
+    pub(crate) fn record(&self, key: &ObjectKey, lease: Option<&LeaseView>) {
         let mut all = self.0.lock();
         let before = all.remove(key);
         let Some(lease) = lease else { return };
@@ -51,7 +51,7 @@ impl Renewals {
     }
 
     /// The last renewal by the grant's holder, if the watch saw every change from there up to `lease`.
-    pub(crate) fn last_of(&self, key: &Key, grant: &Grant, lease: &LeaseView) -> Option<Timestamp> {
+    pub(crate) fn last_of(&self, key: &ObjectKey, grant: &Grant, lease: &LeaseView) -> Option<Timestamp> {
         let all = self.0.lock();
         let (id, renewed) = all.get(key).filter(|seen| seen.term == term_id(lease))?.previous?;
         renewed.filter(|_| id == holder_id(&grant.term.lease_uid, Some(&grant.holder)))
@@ -91,7 +91,7 @@ mod tests {
             ("another holder in between", vec![a(3), Some(lease("c", 1, 9)), b(2)], b(2), None),
             ("the watch lags behind the read", vec![a(3), b(1)], b(3), None),
         ] {
-            let (renewals, key) = (Renewals::default(), Key::new("n", "l"));
+            let (renewals, key) = (Renewals::default(), ObjectKey::new("n", "l"));
             for event in &events {
                 renewals.record(&key, event.as_ref());
             }

@@ -8,7 +8,7 @@ use std::{sync::LazyLock, time::Duration};
 use fencedlock_core::api::{ProofSchedule, WriteBoundarySpec};
 use tokio::time::Instant;
 
-use crate::objects::{fingerprint::fingerprint, key::Key};
+use crate::objects::{fingerprint::fingerprint, key::ObjectKey};
 
 const SLOTS: u32 = 6;
 
@@ -27,7 +27,7 @@ pub(super) fn refresh_interval(spec: &WriteBoundarySpec) -> Duration {
 }
 
 /// The time of a boundary's next periodic work: between a quarter of the interval and the whole interval from now.
-pub(super) fn next_slot(key: &Key, interval: Duration, now: Instant) -> Instant {
+pub(super) fn next_slot(key: &ObjectKey, interval: Duration, now: Instant) -> Instant {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(|| std::time::Instant::now().into());
     let slot = u32::try_from(fingerprint(key) % u64::from(SLOTS)).unwrap_or_default();
     let offset = Duration::from_nanos(fingerprint(key.namespace())) + interval / SLOTS * slot;
@@ -66,11 +66,11 @@ mod tests {
     #[test]
     fn the_boundaries_of_a_namespace_are_due_in_a_few_batches() {
         // Sets the origin of the slots.
-        next_slot(&Key::new("team", "db"), INTERVAL, Instant::now());
+        next_slot(&ObjectKey::new("team", "db"), INTERVAL, Instant::now());
         let mut batches = BTreeMap::<Instant, usize>::new();
         for n in 0..1_000 {
             *batches
-                .entry(next_slot(&Key::new("team", &format!("db-{n}")), INTERVAL, Instant::now()))
+                .entry(next_slot(&ObjectKey::new("team", &format!("db-{n}")), INTERVAL, Instant::now()))
                 .or_default() += 1;
         }
         assert!(batches.len() <= 8 && batches.values().all(|size| *size < 500), "{batches:?}");

@@ -7,10 +7,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::cache::Cache;
-use crate::objects::{fingerprint::fingerprint, key::Key, summary::Summarise};
+use crate::objects::{fingerprint::fingerprint, key::ObjectKey, summary::Summarise};
 
 /// Returns all schema violations in an object's spec.
-pub(crate) fn errors<K>(cache: &Cache<K>, key: &Key, spec: &impl Serialize) -> Vec<FieldError>
+pub(crate) fn errors<K>(cache: &Cache<K>, key: &ObjectKey, spec: &impl Serialize) -> Vec<FieldError>
 where
     K: Summarise + Resource<DynamicType = ()>,
 {
@@ -34,18 +34,19 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::objects::parsed::Parsed;
+    use crate::objects::parsed::ParsedObject;
 
     /// The result depends only on the spec, not on the object's name, uid or generation.
     #[test]
     fn changed_spec_is_validated_again() {
         let cache = Cache::<FencedLock>::default();
-        let lock = |lease: &str| -> Parsed<FencedLock> {
+        let lock = |lease: &str| -> ParsedObject<FencedLock> {
             let spec = json!({"class": "EfficiencyOnly", "coordinator": {"lease": {"name": lease}}});
             serde_json::from_value(json!({"metadata": {"namespace": "n", "name": "a"}, "spec": spec}))
                 .unwrap()
         };
-        let check = |lease: &str| errors(&cache, &Key::new("n", "a"), &lock(lease).object.unwrap().spec);
+        let check =
+            |lease: &str| errors(&cache, &ObjectKey::new("n", "a"), &lock(lease).object.unwrap().spec);
         let violations = check("NOT A NAME");
         cache.put(&lock("a"), false);
         assert_eq!(check("a"), []);

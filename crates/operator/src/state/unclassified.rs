@@ -9,7 +9,7 @@ use std::{collections::HashMap, time::Instant};
 use k8s_openapi::jiff::Timestamp;
 use parking_lot::Mutex;
 
-use crate::objects::{key::Key, lease::LeaseEvent};
+use crate::objects::{key::ObjectKey, lease::LeaseEvent};
 
 /// The maximum number of Leases reported per round. With one round a minute and Events kept for an hour,
 /// there are at most 600 Events.
@@ -17,7 +17,7 @@ const PER_ROUND: usize = 10;
 
 /// The Leases of a shard that applications use as locks.
 #[derive(Debug, Default)]
-pub(crate) struct Unclassified(Mutex<HashMap<Key, Candidate>>);
+pub(crate) struct Unclassified(Mutex<HashMap<ObjectKey, Candidate>>);
 
 #[derive(Debug)]
 struct Candidate {
@@ -36,7 +36,7 @@ impl Candidate {
 
 impl Unclassified {
     /// Records a Lease from the watch.
-    pub(crate) fn apply_event(&self, key: Key, lease: &LeaseEvent, now: Instant) {
+    pub(crate) fn apply_event(&self, key: ObjectKey, lease: &LeaseEvent, now: Instant) {
         let mut candidates = self.0.lock();
         if !lease.is_lock {
             candidates.remove(&key);
@@ -49,7 +49,7 @@ impl Unclassified {
     }
 
     /// Removes a deleted Lease.
-    pub(crate) fn remove(&self, key: &Key) {
+    pub(crate) fn remove(&self, key: &ObjectKey) {
         self.0.lock().remove(key);
     }
 
@@ -64,7 +64,7 @@ impl Unclassified {
     }
 
     /// The number of Leases with neither a FencedLock nor a current suppression.
-    pub(crate) fn count(&self, now: Timestamp, is_declared: impl Fn(&Key) -> bool) -> usize {
+    pub(crate) fn count(&self, now: Timestamp, is_declared: impl Fn(&ObjectKey) -> bool) -> usize {
         self.0.lock().iter().filter(|(key, seen)| seen.is_unsuppressed(now) && !is_declared(key)).count()
     }
 
@@ -74,8 +74,8 @@ impl Unclassified {
         &self,
         now: Timestamp,
         before: Instant,
-        is_declared: impl Fn(&Key) -> bool,
-    ) -> Vec<Key> {
+        is_declared: impl Fn(&ObjectKey) -> bool,
+    ) -> Vec<ObjectKey> {
         let candidates = self.0.lock();
         let due = candidates.iter().filter(|(key, seen)| {
             !seen.is_reported && seen.since < before && seen.is_unsuppressed(now) && !is_declared(key)
@@ -83,7 +83,7 @@ impl Unclassified {
         due.take(PER_ROUND).map(|(key, _)| key.clone()).collect()
     }
 
-    pub(crate) fn mark_reported(&self, key: &Key) {
+    pub(crate) fn mark_reported(&self, key: &ObjectKey) {
         if let Some(seen) = self.0.lock().get_mut(key) {
             seen.is_reported = true;
         }
@@ -105,8 +105,8 @@ mod tests {
         .unwrap()
     }
 
-    fn key(name: &str) -> Key {
-        Key::new("n", name)
+    fn key(name: &str) -> ObjectKey {
+        ObjectKey::new("n", name)
     }
 
     #[test]
@@ -114,7 +114,7 @@ mod tests {
         let all = Unclassified::default();
         let start = Instant::now();
         let now = Timestamp::UNIX_EPOCH;
-        let none_declared = |_: &Key| false;
+        let none_declared = |_: &ObjectKey| false;
         for name in ["a", "b", "c"] {
             all.apply_event(key(name), &lease(name, &json!({})), start);
         }
@@ -145,12 +145,16 @@ mod tests {
         let all = Unclassified::default();
         let start = Instant::now();
         let now = Timestamp::UNIX_EPOCH;
-        let none_declared = |_: &Key| false;
+        let none_declared = |_: &ObjectKey| false;
         for number in 0..PER_ROUND + 3 {
             let name = format!("lease-{number:03}");
             all.apply_event(key(&name), &lease(&name, &json!({})), start);
         }
-        assert_eq!(all.due(now, start, none_declared), Vec::<Key>::new(), "the grace period has not ended");
+        assert_eq!(
+            all.due(now, start, none_declared),
+            Vec::<ObjectKey>::new(),
+            "the grace period has not ended"
+        );
         let later = start + Duration::from_mins(1);
         let first = all.due(now, later, none_declared);
         assert_eq!(first.len(), PER_ROUND);
@@ -164,7 +168,7 @@ mod tests {
         for key in &second {
             all.mark_reported(key);
         }
-        assert_eq!(all.due(now, later, none_declared), Vec::<Key>::new());
+        assert_eq!(all.due(now, later, none_declared), Vec::<ObjectKey>::new());
         assert_eq!(all.count(now, none_declared), PER_ROUND + 3, "reported Leases are still counted");
     }
 }

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use crate::{
     decide::enrolment,
-    objects::{fingerprint::fingerprint, key::Key},
+    objects::{fingerprint::fingerprint, key::ObjectKey},
 };
 
 /// The time after its own write during which a replica does not overwrite another replica's status.
@@ -26,7 +26,7 @@ const OVERWRITE_BACKOFF: Duration = Duration::from_mins(1);
 
 /// The fingerprint and time of this process's last status write, by lock.
 #[derive(Debug, Default)]
-pub(crate) struct RecentWrites(Mutex<HashMap<Key, (u64, Instant)>>);
+pub(crate) struct RecentWrites(Mutex<HashMap<ObjectKey, (u64, Instant)>>);
 
 pub(super) fn status_hash(status: &impl serde::Serialize) -> u64 {
     fingerprint(serde_json::to_vec(status).unwrap_or_default())
@@ -36,7 +36,7 @@ impl RecentWrites {
     /// How long to wait before `next` is written over `recorded`; `None` when it may be written now.
     pub(crate) fn delay_before_overwrite(
         &self,
-        lock: &Key,
+        lock: &ObjectKey,
         recorded: &FencedLockStatus,
         next: &FencedLockStatus,
         now: Instant,
@@ -50,7 +50,7 @@ impl RecentWrites {
     }
 
     /// Records a status that this process wrote.
-    pub(crate) fn record_write(&self, lock: &Key, status: &FencedLockStatus, now: Instant) {
+    pub(crate) fn record_write(&self, lock: &ObjectKey, status: &FencedLockStatus, now: Instant) {
         self.0.lock().insert(lock.clone(), (status_hash(status), now));
     }
 
@@ -60,7 +60,7 @@ impl RecentWrites {
     }
 
     /// Drops the entry of a deleted lock.
-    pub(crate) fn forget(&self, lock: &Key) {
+    pub(crate) fn forget(&self, lock: &ObjectKey) {
         self.0.lock().remove(lock);
     }
 }
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn overwritten_replica_backs_off_unless_the_change_is_urgent() {
         let recent_writes = RecentWrites::default();
-        let lock = Key::new("ns", "a");
+        let lock = ObjectKey::new("ns", "a");
         let now = Instant::now();
         let mine = status("False", "mine", 1);
         let theirs = status("False", "theirs", 1);

@@ -21,7 +21,7 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use crate::{
     error::{ApiRequest, Error},
-    objects::key::Key,
+    objects::key::ObjectKey,
 };
 
 /// The backoff for a lock's reservation while the API server is unavailable. Without it, each attempt could
@@ -51,7 +51,7 @@ struct WriteQueue {
 
 /// A reservation that a lock waits for.
 struct ReservationRequest {
-    key: Key,
+    key: ObjectKey,
     read: Option<Reservation>,
     to: Reservation,
     reply: oneshot::Sender<RaiseResult>,
@@ -61,18 +61,18 @@ type RaiseResult = Result<Result<WrittenConfigMap, ReservationError>, Error>;
 
 /// The locks in reservation backoff, with the time and message of the failure.
 #[derive(Debug, Default)]
-struct Backoffs(Mutex<HashMap<Key, (Instant, String)>>);
+struct Backoffs(Mutex<HashMap<ObjectKey, (Instant, String)>>);
 
 impl Backoffs {
     /// Returns the last error while the lock is in backoff.
-    fn active_error(&self, lock: &Key, now: Instant) -> Option<ReservationError> {
+    fn active_error(&self, lock: &ObjectKey, now: Instant) -> Option<ReservationError> {
         let mut backoffs = self.0.lock();
         backoffs.retain(|_, (since, _)| now.saturating_duration_since(*since) < BACKOFF);
         backoffs.get(lock).map(|(_, why)| ReservationError::Unavailable(why.clone()))
     }
 
     /// Starts the backoff if an attempt failed because the API server was unavailable.
-    fn record_attempt<T>(&self, lock: &Key, outcome: &Result<T, ReservationError>, now: Instant) {
+    fn record_attempt<T>(&self, lock: &ObjectKey, outcome: &Result<T, ReservationError>, now: Instant) {
         if let Err(ReservationError::Unavailable(why)) = outcome {
             self.0.lock().insert(lock.clone(), (now, why.clone()));
         }
@@ -152,7 +152,7 @@ impl Reservations {
         Self { client, queues: Mutex::default(), reads: RecentReads::serial(), backoffs: Backoffs::default() }
     }
 
-    async fn read_maps(&self, key: &Key) -> Result<ReservationMaps, Error> {
+    async fn read_maps(&self, key: &ObjectKey) -> Result<ReservationMaps, Error> {
         let (namespace, lock) = key.parts();
         find(&self.client, namespace, lock)
             .await
@@ -160,7 +160,7 @@ impl Reservations {
     }
 
     /// Like [`Self::read_maps`], but concurrent callers in a namespace share one read.
-    async fn read_maps_shared(&self, key: &Key) -> Result<ReservationMaps, Error> {
+    async fn read_maps_shared(&self, key: &ObjectKey) -> Result<ReservationMaps, Error> {
         let (namespace, lock) = key.parts();
         let api = api(&self.client, namespace);
         let read =
@@ -181,7 +181,7 @@ impl Reservations {
     /// The lock's reservation, uncached.
     pub(crate) async fn read(
         &self,
-        key: &Key,
+        key: &ObjectKey,
     ) -> Result<Result<Option<Reservation>, ReservationError>, Error> {
         if let Some(why) = self.backoffs.active_error(key, Instant::now()) {
             return Ok(Err(why));
@@ -194,7 +194,12 @@ impl Reservations {
 
     /// Raises the lock's reservation. Returns a conflict if it no longer equals `read`, and the caller must
     /// then decide again.
-    pub(crate) async fn raise(&self, key: &Key, read: Option<&Reservation>, to: &Reservation) -> RaiseResult {
+    pub(crate) async fn raise(
+        &self,
+        key: &ObjectKey,
+        read: Option<&Reservation>,
+        to: &Reservation,
+    ) -> RaiseResult {
         let namespace = key.namespace();
         let queue = Arc::clone(self.queues.lock().entry(namespace.to_owned()).or_default());
         let (reply, mut receiver) = oneshot::channel();
@@ -267,7 +272,7 @@ impl Reservations {
         remaining
     }
 
-    async fn raise_one(&self, key: &Key, read: Option<&Reservation>, to: &Reservation) -> RaiseResult {
+    async fn raise_one(&self, key: &ObjectKey, read: Option<&Reservation>, to: &Reservation) -> RaiseResult {
         let mut limits = SizeLimits::REAL;
         let mut seal_error = None;
         loop {
@@ -360,7 +365,7 @@ mod tests {
     #[test]
     fn reservation_backoff_is_per_lock_and_keeps_the_error() {
         let backoffs = Backoffs::default();
-        let [a, b] = ["a", "b"].map(|name| Key::new("n", name));
+        let [a, b] = ["a", "b"].map(|name| ObjectKey::new("n", name));
         let start = Instant::now();
         let unavailable = |why: &str| Err::<(), _>(ReservationError::Unavailable(why.to_owned()));
         backoffs.record_attempt(&a, &unavailable("port 40001"), start);

@@ -14,7 +14,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     error::{ApiRequest, Error},
-    objects::key::Key,
+    objects::key::ObjectKey,
 };
 
 async fn put<K>(client: &Client, resource: &'static str, object: &K) -> Result<K, Error>
@@ -63,7 +63,7 @@ pub(crate) async fn record_boundary(
 /// Reads a malformed object from the API server as a `DynamicObject`.
 pub(crate) async fn get_raw<K: Resource<DynamicType = ()>>(
     client: &Client,
-    key: &Key,
+    key: &ObjectKey,
 ) -> Result<Option<DynamicObject>, Error> {
     let (namespace, name) = key.parts();
     let resource = ApiResource::erase::<K>(&());

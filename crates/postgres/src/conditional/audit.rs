@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// The ways to write without the statement, or to lose its write.
-pub(super) struct Audit {
+pub(super) struct StatementAudit {
     pub(super) bypasses: Vec<Finding>,
     /// The writer roles that may set any epoch.
     pub(super) epoch_writers: Vec<String>,
@@ -25,7 +25,7 @@ pub(super) struct Audit {
     pub(super) definitions: String,
 }
 
-impl Audit {
+impl StatementAudit {
     pub(super) async fn read(
         session: &Session,
         facts: &DatabaseFacts,
@@ -77,7 +77,7 @@ impl Auditor for StatementAuditor {
             let statement = statement::parse(&self.declared, &subject.spec.tables, self.writes)
                 .map_err(|reason| StoreError::refused(reason.to_string()))?;
             let update = (&statement, &self.declared);
-            Ok(Audit::read(session, facts, subject, installed, update, &self.exempt_members_of)
+            Ok(StatementAudit::read(session, facts, subject, installed, update, &self.exempt_members_of)
                 .await?
                 .findings())
         }

@@ -21,7 +21,7 @@ use futures::{FutureExt, future::BoxFuture};
 use tokio::time::Instant;
 
 use super::{
-    audit::{Audit, StatementAuditor},
+    audit::{StatementAudit, StatementAuditor},
     canary::{PreparedSession, RowCanary},
     copy, explain,
     row::{CanaryRow, field_error},
@@ -148,7 +148,7 @@ impl Conditional {
             .ok_or_else(|| field_error(".statement: its table does not exist"))?;
 
         let column = table::fence_column(&session, table, &self.declared).await?;
-        let Audit { bypasses, epoch_writers, not_durable, exemptions, definitions } = self
+        let StatementAudit { bypasses, epoch_writers, not_durable, exemptions, definitions } = self
             .audit(&session, since, &polled, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
@@ -234,10 +234,10 @@ impl Conditional {
         polled: &PolledBoundary,
         installed: &guard::InstalledGuard,
         statement: &Statement,
-    ) -> Result<Audit, StoreError> {
+    ) -> Result<StatementAudit, StoreError> {
         let guard = polled.snapshot(session, installed).await?.digests;
         let facts = self.database.facts(session, since).await?;
-        let audit = Audit::read(
+        let audit = StatementAudit::read(
             session,
             &facts,
             polled,

@@ -58,12 +58,12 @@ pub enum OperationFilter {
 }
 
 /// A session with a ledger's database.
-pub struct Reader {
+pub struct LedgerReader {
     session: Session,
     location: LedgerLocation,
 }
 
-impl std::fmt::Debug for Reader {
+impl std::fmt::Debug for LedgerReader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Reader").field("place", &self.location).finish_non_exhaustive()
     }
@@ -82,14 +82,14 @@ pub fn count(
     let overdue_after = unknown_after(ledger);
     Some(Box::pin(async move {
         let location = location.map_err(|error| StoreError::refused(error.to_string()))?;
-        Reader::connect_with(&access, location).await?.counts(overdue_after).await
+        LedgerReader::connect_with(&access, location).await?.counts(overdue_after).await
     }))
 }
 
 /// The maximum number of operations in a listing, so that a ledger of any size can be inspected.
 const MAX_OPERATIONS: i64 = 1_000;
 
-impl Reader {
+impl LedgerReader {
     /// Connects to the ledger's database.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The ways to write without a valid claim.
-pub(super) struct Audit {
+pub(super) struct GuardAudit {
     pub(super) bypasses: Vec<Finding>,
     pub(super) sharing: Sharing,
     pub(super) exemptions: Exemptions,
@@ -23,7 +23,7 @@ pub(super) struct Audit {
     pub(super) logins: Option<RefusedLogins>,
 }
 
-impl Audit {
+impl GuardAudit {
     pub(super) async fn read(
         session: &Session,
         facts: &DatabaseFacts,
@@ -89,7 +89,7 @@ impl Auditor for GuardAuditor {
         installed: &'a InstalledGuard,
     ) -> BoxFuture<'a, Result<Vec<String>, StoreError>> {
         let declared = (spec, self.exempt_members_of.as_slice());
-        async move { Ok(Audit::read(session, facts, template, declared, installed).await?.findings(spec)) }
+        async move { Ok(GuardAudit::read(session, facts, template, declared, installed).await?.findings(spec)) }
             .boxed()
     }
 }

@@ -5,7 +5,7 @@ use fencedlock_rules::finding::Findings;
 use fencedlock_store::{ExamineError, MovedBy, StoreError};
 use tokio::time::Instant;
 
-use super::{audit::Audit, backend::Postgres};
+use super::{audit::GuardAudit, backend::Postgres};
 use crate::{audit::declared_roles, guard, guard::install};
 
 impl Postgres {
@@ -27,7 +27,7 @@ impl Postgres {
         }
         let facts = self.database.facts(&session, since).await?;
         let declared = (&self.spec, self.additions.postgres.exempt_members_of.as_slice());
-        let audit = Audit::read_for_any_roles(&session, &facts, &template, declared, &installed).await?;
+        let audit = GuardAudit::read_for_any_roles(&session, &facts, &template, declared, &installed).await?;
         problems.extend(audit.results(&self.spec).collect::<Findings>().problems());
         self.database.pool.release(session);
         Ok(problems)

@@ -10,7 +10,7 @@ use fencedlock_rules::finding::{Obstacle, Reason};
 use fencedlock_store::{Examination, ExamineError, StoreError, side_effect::SideEffect, sql_rules};
 use tokio::time::Instant;
 
-use super::{audit::Audit, backend::Postgres};
+use super::{audit::GuardAudit, backend::Postgres};
 use crate::{
     Session,
     audit::{
@@ -104,9 +104,9 @@ impl Examiner<'_> {
         Ok(())
     }
 
-    async fn audit(&self, facts: &DatabaseFacts) -> Result<Audit, ExamineError> {
+    async fn audit(&self, facts: &DatabaseFacts) -> Result<GuardAudit, ExamineError> {
         let declared = (&self.backend.spec, self.backend.additions.postgres.exempt_members_of.as_slice());
-        let audit = Audit::read(self.session, facts, &self.template, declared, &self.installed).await;
+        let audit = GuardAudit::read(self.session, facts, &self.template, declared, &self.installed).await;
         audit.map_err(bypass::audit_failed)
     }
 
@@ -178,7 +178,7 @@ impl Examiner<'_> {
     }
 
     /// Adds the server's identity, durability and limits, and tells the poller what was examined.
-    async fn inspect_server(&mut self, audit: &Audit) -> Result<(), StoreError> {
+    async fn inspect_server(&mut self, audit: &GuardAudit) -> Result<(), StoreError> {
         let Postgres { database, names, spec, mode, .. } = self.backend;
         let (session, template, installed) = (&*self.session, &*self.template, &self.installed);
         let guard = self.backend.polled().snapshot(session, installed).await?.digests;

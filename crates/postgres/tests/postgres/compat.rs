@@ -7,7 +7,7 @@ use fencedlock_client::ledger::{LedgerLocation, Roles};
 use fencedlock_core::api::{GuardMode, WriteBoundary};
 use fencedlock_postgres::{
     BoundaryRef, Postgres,
-    ledger::read::{OperationFilter as Operations, Reader},
+    ledger::read::{LedgerReader, OperationFilter as Operations},
     trigger,
 };
 use fencedlock_store::{
@@ -423,7 +423,7 @@ async fn a_ledger_keeps_its_operations_across_an_upgrade() {
             if is_renewed {
                 run_as_owner(&db, &renewed).await;
             }
-            let reader = Reader::connect(&access, location.clone()).await.unwrap();
+            let reader = LedgerReader::connect(&access, location.clone()).await.unwrap();
             let (mut all, _) = reader.operations(Operations::All).await.unwrap();
             all.sort_by(|a, b| a.work_item.cmp(&b.work_item));
             let actual: Vec<_> = all

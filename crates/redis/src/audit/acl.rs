@@ -10,7 +10,7 @@ use redis::Value;
 
 /// A command or subcommand that the server has.
 #[derive(Debug)]
-pub(crate) struct Command {
+pub(crate) struct ServerCommand {
     /// The name in ACL rules, in lower case: `set`, `xgroup|create`. `rename-command` does not change it.
     pub name: String,
     /// Whether it modifies a key that it takes as an argument.
@@ -19,7 +19,7 @@ pub(crate) struct Command {
     selected_by: Vec<String>,
 }
 
-impl Command {
+impl ServerCommand {
     /// Parses the reply to `COMMAND`.
     pub(crate) fn parse_all(reply: &[Value]) -> Result<Vec<Self>, StoreError> {
         let commands = Self::flatten(reply, &["@all".to_owned()])
@@ -71,7 +71,7 @@ pub(crate) struct Selector {
 
 impl Selector {
     /// Whether it allows the command with at least some arguments. The last matching rule decides.
-    pub(crate) fn allows(&self, command: &Command) -> bool {
+    pub(crate) fn allows(&self, command: &ServerCommand) -> bool {
         let matches = |(allows, target): &&(bool, String)| {
             // `+debug|reload` allows one first argument of a command without subcommands.
             let is_first_argument =
@@ -158,6 +158,6 @@ mod tests {
     fn unknown_input_is_an_error() {
         let error = AclUser::parse("user a on role=hunter2 -@all").unwrap_err().to_string();
         assert!(error.contains("role") && !error.contains("hunter2"), "{error}");
-        assert!(Command::parse_all(&[]).is_err() && Command::parse_all(&[Value::Nil]).is_err());
+        assert!(ServerCommand::parse_all(&[]).is_err() && ServerCommand::parse_all(&[Value::Nil]).is_err());
     }
 }

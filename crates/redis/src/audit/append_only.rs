@@ -3,7 +3,7 @@
 //! Affected versions replay the transactions of the append-only file with the permissions of the user `default`, and
 //! silently drop the commands that it may not run. That includes the moves of the fence, and the writes of scripts.
 
-use super::acl::{AclUser, Command};
+use super::acl::{AclUser, ServerCommand};
 use crate::connection::{
     error::RedisFailure,
     info::Info,
@@ -18,7 +18,7 @@ const FIXED_IN: [u32; 2] = [8, 6];
 pub(crate) async fn risk(
     session: &mut RedisSession,
     info: &Info,
-    commands: &[Command],
+    commands: &[ServerCommand],
 ) -> Result<Option<String>, RedisFailure> {
     if !info.has_append_only_file() || is_fixed(info.field("redis_version")) {
         return Ok(None);

@@ -6,10 +6,10 @@ use fencedlock_core::{
     api::LimitName,
     util::text::{examples, shorten},
 };
-use fencedlock_rules::finding::{Finding, Subject};
+use fencedlock_rules::finding::{Finding, FindingSubject};
 
 use super::{
-    acl::{AclUser, Command, Selector},
+    acl::{AclUser, Selector, ServerCommand},
     patterns::overlap,
 };
 use crate::{
@@ -68,7 +68,7 @@ const STORES_CODE: &[&str] = &["function|load", "function|restore"];
 /// Lists every user that could write the keys. The lock's own users are checked only for keyless commands.
 pub(crate) async fn list_writers(
     session: &mut RedisSession,
-    commands: &[Command],
+    commands: &[ServerCommand],
     names: &RedisNames,
     keys: &[String],
 ) -> Result<Vec<UserPermissions>, RedisFailure> {
@@ -108,7 +108,7 @@ pub(crate) async fn list_writers(
 }
 
 /// The user's patterns that overlap the guarded keys, from the selectors that allow a write command.
-fn writable(user: &AclUser, commands: &[Command], guarded: &[String]) -> Vec<String> {
+fn writable(user: &AclUser, commands: &[ServerCommand], guarded: &[String]) -> Vec<String> {
     let can_write =
         |selector: &&Selector| commands.iter().any(|command| command.writes_key && selector.allows(command));
     let patterns = user.selectors.iter().filter(can_write).flat_map(|selector| &selector.writable);
@@ -116,7 +116,7 @@ fn writable(user: &AclUser, commands: &[Command], guarded: &[String]) -> Vec<Str
 }
 
 /// The commands that the user may run, spelled as in redis-cli.
-fn allowed(user: &AclUser, commands: &[&Command]) -> Vec<String> {
+fn allowed(user: &AclUser, commands: &[&ServerCommand]) -> Vec<String> {
     let allowed =
         commands.iter().filter(|command| user.selectors.iter().any(|selector| selector.allows(command)));
     allowed.map(|command| command.name.to_uppercase().replace('|', " ")).collect()
@@ -189,7 +189,7 @@ fn bypass(user: &UserPermissions) -> Finding {
              node{caution}{}",
         if is_shared_login { "" } else { ", or list it in spec.redis.exemptUsers with a reason" }
     );
-    Finding::bypass(is_shared_login, message).about(Subject::Account(name.clone()))
+    Finding::bypass(is_shared_login, message).about(FindingSubject::Account(name.clone()))
 }
 
 #[cfg(test)]

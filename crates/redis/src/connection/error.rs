@@ -12,7 +12,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The classification of a driver error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum DriverFault {
     Timeout,
     /// The server closed the connection.
     Disconnected,
@@ -47,7 +47,7 @@ pub enum Cause {
     Protocol,
 }
 
-impl Cause {
+impl DriverFault {
     fn classify(error: &RedisError) -> Self {
         let message = error.to_string();
         let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| message.contains(phrase));
@@ -107,13 +107,13 @@ impl Cause {
 #[derive(Debug, Error)]
 #[error("{source}")]
 pub struct DriverError {
-    pub cause: Cause,
+    pub cause: DriverFault,
     source: RedisError,
 }
 
 impl From<RedisError> for DriverError {
     fn from(source: RedisError) -> Self {
-        Self { cause: Cause::classify(&source), source }
+        Self { cause: DriverFault::classify(&source), source }
     }
 }
 
@@ -121,12 +121,12 @@ impl DriverError {
     /// The error of a command, as the operator reports it.
     pub(crate) fn to_backend(&self) -> StoreError {
         let error = match self.cause {
-            Cause::Timeout => StoreError::TimedOut(TIMEOUT),
-            Cause::Moved | Cause::Migrating => StoreError::unreachable(format!(
+            DriverFault::Timeout => StoreError::TimedOut(TIMEOUT),
+            DriverFault::Moved | DriverFault::Migrating => StoreError::unreachable(format!(
                 "the Redis Cluster is migrating the keys to another node: wait for it to finish, or repair \
                  it with redis-cli --cluster fix ({self})"
             )),
-            Cause::PermissionDenied => StoreError::refused(format!(
+            DriverFault::PermissionDenied => StoreError::refused(format!(
                 "{self}. Grant the operator's user the permissions that fencedlock guard print lists, on every node"
             )),
             cause if cause.is_unreachable() => StoreError::unreachable(self.to_string()),
@@ -143,8 +143,8 @@ impl DriverError {
         // The driver keeps only the text of some TLS errors.
         let mentions = |phrase| self.source.to_string().contains(phrase);
         match self.cause {
-            Cause::WrongPassword | Cause::LoginRequired => Some(SetupFault::LoginFailed),
-            Cause::PermissionDenied => Some(SetupFault::PrivilegeMissing),
+            DriverFault::WrongPassword | DriverFault::LoginRequired => Some(SetupFault::LoginFailed),
+            DriverFault::PermissionDenied => Some(SetupFault::PrivilegeMissing),
             _ if mentions("UnknownIssuer") => Some(SetupFault::TlsUnknownIssuer),
             _ if mentions("peer certificate") || mentions("CertificateRequired") => {
                 Some(SetupFault::TlsRejected)
@@ -154,7 +154,7 @@ impl DriverError {
     }
 
     fn connection_hint(&self) -> &'static str {
-        if self.cause == Cause::WrongPassword {
+        if self.cause == DriverFault::WrongPassword {
             " Check the password. If a restart removed the operator's user, declare the users in the \
              server's files"
         } else if self.to_string().contains("CertificateRequired") {
@@ -193,7 +193,7 @@ impl RedisFailure {
         Self::Other(StoreError::unreachable(message))
     }
 
-    pub(crate) const fn driver_cause(&self) -> Option<Cause> {
+    pub(crate) const fn driver_cause(&self) -> Option<DriverFault> {
         match self {
             Self::Command(source) | Self::Connect { source, .. } => Some(source.cause),
             Self::Other(_) => None,
@@ -208,7 +208,7 @@ impl RedisFailure {
     /// every check, so a refusal is such evidence, unless it only shows a lack of capacity.
     pub fn voids_proof(&self) -> bool {
         self.is_refusal()
-            && !matches!(self.driver_cause(), Some(Cause::WritesRejected | Cause::TooManyClients))
+            && !matches!(self.driver_cause(), Some(DriverFault::WritesRejected | DriverFault::TooManyClients))
     }
 
     pub(crate) fn to_backend(&self) -> StoreError {
@@ -250,12 +250,12 @@ mod tests {
     #[test]
     fn only_a_refusal_that_is_unrelated_to_capacity_voids_the_proof() {
         for (reply, cause, voids_proof) in [
-            ("OOM command not allowed", Cause::WritesRejected, false),
-            ("ERR max number of clients reached", Cause::TooManyClients, false),
-            ("MOVED 7 node:6379", Cause::Moved, false),
-            ("ERR unknown command 'ACL'", Cause::Unsupported, true),
+            ("OOM command not allowed", DriverFault::WritesRejected, false),
+            ("ERR max number of clients reached", DriverFault::TooManyClients, false),
+            ("MOVED 7 node:6379", DriverFault::Moved, false),
+            ("ERR unknown command 'ACL'", DriverFault::Unsupported, true),
             // The user's name must not be mistaken for an error code.
-            ("NOPERM User BLOOM has no permissions", Cause::PermissionDenied, true),
+            ("NOPERM User BLOOM has no permissions", DriverFault::PermissionDenied, true),
         ] {
             let value = redis::parse_redis_value(format!("-{reply}\r\n").as_bytes()).unwrap();
             let failure = RedisFailure::Command(value.extract_error().unwrap_err().into());

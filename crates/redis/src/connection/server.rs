@@ -12,7 +12,7 @@ use redis::{
 
 use super::{
     cluster::{Address, locate_slot},
-    error::{Cause, DriverError, RedisFailure, TIMEOUT},
+    error::{DriverError, DriverFault, RedisFailure, TIMEOUT},
     info::{Features, Info},
     settings,
 };
@@ -293,13 +293,13 @@ impl RedisSession {
         match self.try_query::<Value>(&wait).await.map_err(|error| error.cause) {
             Ok(_) => true,
             Err(
-                Cause::Timeout
-                | Cause::Disconnected
-                | Cause::Network
-                | Cause::Protocol
-                | Cause::NotPrimary
-                | Cause::Moved
-                | Cause::ClusterDown,
+                DriverFault::Timeout
+                | DriverFault::Disconnected
+                | DriverFault::Network
+                | DriverFault::Protocol
+                | DriverFault::NotPrimary
+                | DriverFault::Moved
+                | DriverFault::ClusterDown,
             ) => false,
             Err(_) => {
                 tokio::time::sleep(duration).await;
@@ -331,7 +331,7 @@ impl RedisSession {
             return Ok(None);
         };
         match error.cause {
-            Cause::InvalidAclRule => Ok(None),
+            DriverFault::InvalidAclRule => Ok(None),
             cause if cause.is_command_unavailable() => Ok(Some(error.to_string())),
             _ => Err(error.into()),
         }

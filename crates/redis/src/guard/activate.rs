@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     connection::{
-        error::{Cause, RedisFailure},
+        error::{DriverFault, RedisFailure},
         server::{CommandArgs, RedisSession, Reply, args, parse_reply},
     },
     template::{Template, USER},
@@ -350,7 +350,7 @@ async fn close(
     match session.transaction(&[&moves, &closed[..], extra_commands].concat()).await {
         Ok(true) => {}
         Ok(false) => return Ok(false),
-        Err(error) if error.cause == Cause::WritesRejected => {
+        Err(error) if error.cause == DriverFault::WritesRejected => {
             // The former owner may have filled the memory, so lock it out anyway. Use separate commands,
             // because there is no room for a transaction. None of these users belongs to a later owner.
             session.pipeline(&closed).await?;
@@ -468,7 +468,7 @@ async fn has_moved(session: &mut RedisSession, guard: &GuardConfig<'_>) -> Resul
     }
     match session.try_query::<Value>(&args(["GET", guard.names.fence()])).await {
         Ok(_) => Ok(false),
-        Err(error) if error.cause == Cause::Moved => Ok(true),
+        Err(error) if error.cause == DriverFault::Moved => Ok(true),
         Err(error) => Err(error.into()),
     }
 }

@@ -14,7 +14,7 @@ use redis::Value;
 
 use super::names::is_owner;
 use crate::connection::{
-    error::{Cause, RedisFailure},
+    error::{DriverFault, RedisFailure},
     info::Info,
     server::{RedisSession, args},
 };
@@ -139,7 +139,7 @@ impl UserStore {
         if self.has_acl_file != Some(false) {
             match session.try_query::<Value>(&args(["ACL", "SAVE"])).await {
                 Ok(_) => return Ok(Durability::Saved),
-                Err(error) if error.cause == Cause::NoAclFile => {}
+                Err(error) if error.cause == DriverFault::NoAclFile => {}
                 Err(error) if error.cause.is_unreachable() => return Err(error.into()),
                 Err(error) => {
                     let cause = format!("ACL SAVE failed: {}", shorten(&error.to_string(), 160));
@@ -156,7 +156,8 @@ impl UserStore {
             Err(error) => {
                 let risk =
                     config_risk(&format!("CONFIG REWRITE failed: {}", shorten(&error.to_string(), 160)));
-                let is_permanent = matches!(error.cause, Cause::Unsupported | Cause::PermissionDenied);
+                let is_permanent =
+                    matches!(error.cause, DriverFault::Unsupported | DriverFault::PermissionDenied);
                 Ok(if is_permanent { Durability::AtRisk(risk) } else { Durability::Failed(risk) })
             }
         }

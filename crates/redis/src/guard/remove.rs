@@ -8,7 +8,7 @@ use super::{
     persistence::{self, UserStore},
 };
 use crate::connection::{
-    error::{Cause, RedisFailure},
+    error::{DriverFault, RedisFailure},
     server::{RedisServer, RedisSession, args},
 };
 
@@ -47,7 +47,7 @@ pub(crate) async fn remove(
     for key in state_keys {
         // A replica receives the deletion from its primary.
         if let Err(error) = session.try_query::<Value>(&args(["DEL", &key])).await
-            && !matches!(error.cause, Cause::NotPrimary | Cause::Moved)
+            && !matches!(error.cause, DriverFault::NotPrimary | DriverFault::Moved)
         {
             return Err(error.into());
         }

@@ -12,7 +12,7 @@ use super::snapshot::{self, Fences, KeyRead, ServerState, Snapshot};
 use crate::{
     connection::{
         cluster,
-        error::{Cause, RedisFailure},
+        error::{DriverFault, RedisFailure},
         server::{RedisServer, RedisSession, args},
     },
     guard::names::RedisNames,
@@ -176,7 +176,9 @@ impl Poller {
         let (mut server, fences) = match snapshot::read(&self.server, &mut self.session, locks, key_read)
             .await
         {
-            Err(error) if tries_mget && error.driver_cause().is_some_and(Cause::is_command_unavailable) => {
+            Err(error)
+                if tries_mget && error.driver_cause().is_some_and(DriverFault::is_command_unavailable) =>
+            {
                 let (server, fences) =
                     snapshot::read(&self.server, &mut self.session, locks, KeyRead::Separately).await?;
                 self.mget_denied_under = Some(server.users.others.clone());

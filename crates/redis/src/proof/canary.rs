@@ -15,7 +15,7 @@ use redis::Value;
 
 use crate::{
     connection::{
-        error::{Cause, DriverError, RedisFailure},
+        error::{DriverError, DriverFault, RedisFailure},
         server::{CommandArgs, RedisServer, RedisSession, args},
     },
     guard::{
@@ -239,7 +239,7 @@ const TARGET: &str = "target";
 /// error.
 fn classify_reply(reply: Result<Value, DriverError>) -> WriteResponse {
     let Err(error) = reply else { return WriteResponse::Accepted };
-    if error.cause.is_access_denied() || error.cause == Cause::Disconnected {
+    if error.cause.is_access_denied() || error.cause == DriverFault::Disconnected {
         WriteResponse::Rejected(error.to_string())
     } else {
         WriteResponse::Unclear(error.to_string())

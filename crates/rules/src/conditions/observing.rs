@@ -16,14 +16,14 @@ pub const LIST_OR_REVOKE: &str =
 pub struct ObserveFindings {
     /// A description of the unlisted logins, or else of the others that need a claim. `None` if the logins
     /// were not checked.
-    pub logins: Option<Logins>,
+    pub logins: Option<LoginComparison>,
     /// Whether the API server warns the pods that mode Enforce would refuse.
     pub warns: bool,
 }
 
 /// The result of comparing the logins that may write with the spec. The texts are lists of names.
 #[derive(Debug)]
-pub enum Logins {
+pub enum LoginComparison {
     Unlisted(String),
     Listed { workers: String, administrators: String },
 }
@@ -58,13 +58,13 @@ pub fn of_boundary(
     )
 }
 
-fn writers_listed(logins: Logins) -> ConditionDraft {
+fn writers_listed(logins: LoginComparison) -> ConditionDraft {
     match logins {
-        Logins::Unlisted(names) => {
+        LoginComparison::Unlisted(names) => {
             let message = format!("{names} may write, and mode Enforce would refuse that. {LIST_OR_REVOKE}");
             ConditionDraft::new(on_boundary::WRITERS_LISTED, false, reason::WRITER_NOT_LISTED, message)
         }
-        Logins::Listed { workers, administrators } => {
+        LoginComparison::Listed { workers, administrators } => {
             let groups = [("workers", workers), ("administrators", administrators)];
             let named: Vec<_> = groups
                 .iter()

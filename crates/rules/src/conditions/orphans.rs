@@ -5,7 +5,7 @@ use fencedlock_core::{
     util::text::and_more,
 };
 
-use crate::finding::{Finding, Findings, Reason, Subject};
+use crate::finding::{Finding, FindingSubject, Findings, Reason};
 
 /// The maximum number of orphans named in one condition. The others appear as these are removed.
 const MAX_LISTED: usize = 6;
@@ -13,7 +13,7 @@ const MAX_LISTED: usize = 6;
 /// The orphans that the condition names, each with the `namespace/name` of its boundary.
 pub fn listed(findings: &Findings) -> impl Iterator<Item = (&str, &Finding)> {
     findings.all(&Reason::OrphanedGuard).take(MAX_LISTED).filter_map(|orphan| match &orphan.subject {
-        Subject::OtherGuard(boundary) => Some((boundary.as_str(), orphan)),
+        FindingSubject::OtherGuard(boundary) => Some((boundary.as_str(), orphan)),
         _ => None,
     })
 }

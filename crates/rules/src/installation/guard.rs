@@ -16,7 +16,7 @@ const NAMED_POLICY: &str = "fencedlock-named";
 
 /// The kinds of objects that a guard consists of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum PartKind {
     ValidatingAdmissionPolicy,
     ValidatingAdmissionPolicyBinding,
     Role,
@@ -24,7 +24,7 @@ pub enum Kind {
 }
 
 /// For each kind and name, the objects in all namespaces, or the reason why they could not be read.
-pub type GuardObjects = BTreeMap<(Kind, String), Result<Vec<Value>, String>>;
+pub type GuardObjects = BTreeMap<(PartKind, String), Result<Vec<Value>, String>>;
 
 /// The guard that a boundary's proof relies on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,7 @@ pub enum GuardState {
 
 /// One object of a guard.
 struct Part<'a> {
-    kind: Kind,
+    kind: PartKind,
     namespace: Option<&'a str>,
     name: String,
     is_effective: Box<dyn Fn(&Value) -> bool + 'a>,
@@ -85,7 +85,7 @@ impl AdmissionGuard {
     }
 
     /// The objects that remain to be read. An account's RoleBinding reveals the names of the others.
-    pub fn unread(&self, objects: &GuardObjects) -> Vec<(Kind, String)> {
+    pub fn unread(&self, objects: &GuardObjects) -> Vec<(PartKind, String)> {
         let parts = self.releases(objects).into_iter().flatten();
         parts.map(|part| (part.kind, part.name)).filter(|key| !objects.contains_key(key)).collect()
     }
@@ -121,33 +121,33 @@ impl AdmissionGuard {
             condition.contains(&format!("'system:serviceaccount:{namespace}:{name}'"))
         };
         let enforces = |role: &Value| contains(&role["rules"][0]["resourceNames"], "mode:Enforce");
-        let bindings = objects.get(&(Kind::RoleBinding, fence.clone())).into_iter().flatten().flatten();
+        let bindings = objects.get(&(PartKind::RoleBinding, fence.clone())).into_iter().flatten().flatten();
         let homes = bindings.filter(|binding| enrols(binding)).filter_map(namespace_of);
         let releases: Vec<_> = homes
             .map(|home| {
                 let policy = format!("fencedlock-writers-enforce.{home}");
                 let mut parts = Vec::from(Part::policy(&policy, lists_account));
-                parts.push(Part { namespace: Some(home), ..Part::new(Kind::Role, &fence, enforces) });
+                parts.push(Part { namespace: Some(home), ..Part::new(PartKind::Role, &fence, enforces) });
                 parts
             })
             .collect();
-        if releases.is_empty() { vec![vec![Part::new(Kind::RoleBinding, &fence, enrols)]] } else { releases }
+        if releases.is_empty() { vec![vec![Part::new(PartKind::RoleBinding, &fence, enrols)]] } else { releases }
     }
 }
 
 impl<'a> Part<'a> {
-    fn new(kind: Kind, name: &str, is_effective: impl Fn(&Value) -> bool + 'a) -> Self {
+    fn new(kind: PartKind, name: &str, is_effective: impl Fn(&Value) -> bool + 'a) -> Self {
         Self { kind, namespace: None, name: name.to_owned(), is_effective: Box::new(is_effective) }
     }
 
     /// A policy and the binding of the same name.
     fn policy(name: &str, is_effective: impl Fn(&Value) -> bool + 'a) -> [Self; 2] {
-        [Self::new(Kind::ValidatingAdmissionPolicy, name, is_effective), Self::binding(name, name)]
+        [Self::new(PartKind::ValidatingAdmissionPolicy, name, is_effective), Self::binding(name, name)]
     }
 
     fn binding(name: &str, policy: &str) -> Self {
         let policy = policy.to_owned();
-        Self::new(Kind::ValidatingAdmissionPolicyBinding, name, move |binding| {
+        Self::new(PartKind::ValidatingAdmissionPolicyBinding, name, move |binding| {
             binding["spec"]["policyName"] == policy && contains(&binding["spec"]["validationActions"], "Deny")
         })
     }
@@ -218,10 +218,10 @@ mod tests {
         let binding = |action| json!({"spec": {"policyName": OBJECTS_POLICY, "validationActions": [action]}});
         let state = |policy, guard_binding| {
             AdmissionGuard::Objects { by_name: false }.state(&GuardObjects::from([
-                ((Kind::ValidatingAdmissionPolicy, OBJECTS_POLICY.into()), policy),
-                ((Kind::ValidatingAdmissionPolicyBinding, OBJECTS_POLICY.into()), Ok(guard_binding)),
+                ((PartKind::ValidatingAdmissionPolicy, OBJECTS_POLICY.into()), policy),
+                ((PartKind::ValidatingAdmissionPolicyBinding, OBJECTS_POLICY.into()), Ok(guard_binding)),
                 (
-                    (Kind::ValidatingAdmissionPolicyBinding, CREATION_BINDING.into()),
+                    (PartKind::ValidatingAdmissionPolicyBinding, CREATION_BINDING.into()),
                     Ok(vec![binding("Deny")]),
                 ),
             ]))

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{
     coverage,
-    list::{self, Urgency, urgency},
+    list::{self, Priority, urgency},
     setup,
 };
 use crate::{
@@ -71,7 +71,7 @@ pub fn of_boundary(
         .or(recorded_cause);
     let unfinished = cause.and_then(|cause| of_unfinished_check(boundary, status, cause, checks));
     let has_store_problem =
-        unfinished.as_ref().is_some_and(|problem| urgency(&problem.reason) == Urgency::Store);
+        unfinished.as_ref().is_some_and(|problem| urgency(&problem.reason) == Priority::Store);
 
     // The verdict names a failed probe, unless it only follows from another finding.
     let defects = [Reason::GuardAltered, Reason::TargetShared, Reason::NotDurable, Reason::CannotTerminate];
@@ -92,7 +92,7 @@ pub fn of_boundary(
     for problem in unfinished.into_iter().chain(defects).chain(conditions).chain(limits).chain(observing) {
         add_if_new(&mut problems, problem);
     }
-    let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Urgency::NextStep);
+    let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Priority::NextStep);
     let is_vague = |reason: &str| {
         matches!(reason, reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED | reason::PROOF_PENDING)
     };

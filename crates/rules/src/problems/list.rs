@@ -7,7 +7,7 @@ use fencedlock_core::{
 
 /// How soon a problem needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Urgency {
+pub(super) enum Priority {
     /// A former owner may be writing now, or the status cannot be trusted.
     Danger,
     /// The lock cannot be fenced as it is declared, so repairing a store would not help.
@@ -24,7 +24,7 @@ pub(super) enum Urgency {
     Warning,
 }
 
-pub(super) fn urgency(reason: &str) -> Urgency {
+pub(super) fn urgency(reason: &str) -> Priority {
     match reason {
         reason::BOUNDARY_VIOLATED
         | reason::PROBE_FAILED
@@ -33,8 +33,8 @@ pub(super) fn urgency(reason: &str) -> Urgency {
         | reason::OPERATOR_STOPPED
         | reason::OPERATOR_UNINSTALLED
         | reason::RECOVERY_REQUIRED
-        | reason::STATE_ROLLED_BACK => Urgency::Danger,
-        reason::TOKEN_NOT_ORDERED => Urgency::Unfenceable,
+        | reason::STATE_ROLLED_BACK => Priority::Danger,
+        reason::TOKEN_NOT_ORDERED => Priority::Unfenceable,
         reason::SECRET_FORBIDDEN
         | reason::SECRET_MISSING
         | reason::SECRET_KEY_MISSING
@@ -45,13 +45,13 @@ pub(super) fn urgency(reason: &str) -> Urgency {
         | reason::ROLE_MISSING
         | reason::TABLE_MISSING
         | reason::STORE_UNREACHABLE
-        | reason::INCONCLUSIVE => Urgency::Store,
+        | reason::INCONCLUSIVE => Priority::Store,
         reason::BYPASS_FOUND
         | reason::FENCE_NOT_DURABLE
         | reason::NO_CLAIM_SEEN
         | reason::CANNOT_ENFORCE
-        | reason::WRITER_NOT_LISTED => Urgency::Gap,
-        reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING => Urgency::NextStep,
+        | reason::WRITER_NOT_LISTED => Priority::Gap,
+        reason::OBSERVING | reason::PROOF_PENDING | reason::DRAINING => Priority::NextStep,
         reason::RENEWALS_STOPPED
         | reason::TERMINATION_UNAVAILABLE
         | reason::RISK_ACCEPTANCE_EXPIRES_SOON
@@ -59,17 +59,17 @@ pub(super) fn urgency(reason: &str) -> Urgency {
         | reason::OUTCOMES_UNKNOWN
         | reason::SENT_MORE_THAN_ONCE
         | reason::LEDGER_NOT_FENCED
-        | reason::MORE_PROBLEMS => Urgency::Warning,
+        | reason::MORE_PROBLEMS => Priority::Warning,
         // The name of a limit.
-        _ if reason::known(reason).is_none() => Urgency::Gap,
-        _ => Urgency::Fault,
+        _ if reason::known(reason).is_none() => Priority::Gap,
+        _ => Priority::Fault,
     }
 }
 
 /// Sorts by urgency. `is_violated` says whether a problem's boundary is `Violated`.
 pub(super) fn sort(problems: &mut [Problem], is_violated: impl Fn(&Problem) -> bool) {
     problems.sort_by_key(|problem| match problem.reason.as_str() {
-        reason::BYPASS_FOUND if is_violated(problem) => Urgency::Danger,
+        reason::BYPASS_FOUND if is_violated(problem) => Priority::Danger,
         reason => urgency(reason),
     });
 }

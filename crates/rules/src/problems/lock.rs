@@ -10,7 +10,7 @@ use fencedlock_core::{
 };
 use serde_json::json;
 
-use super::list::{self, Urgency, urgency};
+use super::list::{self, Priority, urgency};
 use crate::recorded;
 
 /// A shorter suffix, as in `worker_1`, is part of the holder's name.
@@ -36,7 +36,7 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
     problems.extend(stopped_owner(status, &problems));
     let rollback = find(&status.conditions, on_lock::EPOCH_MONOTONIC)
         .filter(|_| is_false(&status.conditions, on_lock::EPOCH_MONOTONIC));
-    let has_store_problem = problems.iter().any(|problem| urgency(&problem.reason) == Urgency::Store);
+    let has_store_problem = problems.iter().any(|problem| urgency(&problem.reason) == Priority::Store);
     for condition in rollback.into_iter().chain(recorded::warnings(status)) {
         let is_known = problems.iter().any(|known| known.reason == condition.reason)
             || has_store_problem && condition.type_ == on_lock::REACHABLE;
@@ -83,8 +83,9 @@ fn registration(lock: &FencedLock, status: &FencedLockStatus) -> Vec<Problem> {
 fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem> {
     let owner = status.owner.as_ref().filter(|_| is_owner_stopped(status))?;
     let condition = find(&status.conditions, on_lock::EPOCH_ACTIVE)?;
-    let is_cause =
-        |problem: &Problem| problem.boundary == owner.waits_for && urgency(&problem.reason) == Urgency::Store;
+    let is_cause = |problem: &Problem| {
+        problem.boundary == owner.waits_for && urgency(&problem.reason) == Priority::Store
+    };
     let message = match owner.waits_for.as_ref().filter(|_| known.iter().any(is_cause)) {
         Some(boundary) => format!("the lock's owner cannot start until write boundary {boundary:?} is fixed"),
         None => condition.message.clone(),
@@ -113,7 +114,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         | reason::LIMIT_NOT_ACCEPTED
         | reason::PROOF_PENDING => known
             .iter()
-            .any(|problem| problem.boundary.is_some() && urgency(&problem.reason) < Urgency::Warning),
+            .any(|problem| problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning),
         reason::NO_BOUNDARY_REGISTERED => has(reason::BOUNDARY_NOT_LISTED),
         reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),
         _ => false,

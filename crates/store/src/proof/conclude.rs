@@ -10,7 +10,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{
     evidence::{BoundaryEvidence, ProofSummary},
-    finding::{Finding, Reason, Subject},
+    finding::{Finding, FindingSubject, Reason},
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -100,7 +100,7 @@ pub fn conclude(
             }
         };
         complete = false;
-        findings.extend(finding.map(|finding| finding.about(Subject::Probe(probe.to_string()))));
+        findings.extend(finding.map(|finding| finding.about(FindingSubject::Probe(probe.to_string()))));
     }
     let proven = if findings.iter().any(|finding| finding.reason.refutes_proof()) {
         None

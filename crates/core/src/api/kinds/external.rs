@@ -1,8 +1,8 @@
 //! Describes boundaries of type External, which have no guard.
 
 use super::{
-    section::{Section, Target},
-    traits::{AfterDeletion, BoundaryTraits, Observation, OrphanMessages, removal_command},
+    section::{Section, ExclusiveTarget},
+    traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, OrphanMessages, removal_command},
 };
 use crate::api::{
     external::ExternalBoundary,
@@ -32,7 +32,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: false,
     explains_limits: false,
     reports_grants: false,
-    observation: Observation::Nothing,
+    observation: ObserveBehaviour::Nothing,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: "",
     epochs_remedy: "",
@@ -50,7 +50,7 @@ impl Section for ExternalBoundary {
         None
     }
 
-    fn targets(&self, _: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, _: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         Vec::new()
     }
 

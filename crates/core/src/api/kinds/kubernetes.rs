@@ -1,8 +1,8 @@
 //! Describes boundaries of type Kubernetes.
 
 use super::{
-    section::{Section, Target},
-    traits::{AfterDeletion, BoundaryTraits, GuardNames, Observation, OrphanMessages},
+    section::{Section, ExclusiveTarget},
+    traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
     kubernetes::KubernetesBoundary,
@@ -32,7 +32,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: false,
     explains_limits: false,
     reports_grants: false,
-    observation: Observation::WarnsWriters,
+    observation: ObserveBehaviour::WarnsWriters,
     after_deletion: AfterDeletion::EndsWithNamespace,
     rollback_cause: "cluster was restored",
     epochs_remedy: "",
@@ -67,7 +67,7 @@ impl Section for KubernetesBoundary {
         None
     }
 
-    fn targets(&self, _: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, _: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         let named = self.targets.iter().flat_map(|target| {
             target.names.iter().map(|name| (format!("\0{}", target.group), [&*target.resource, &**name]))
         });

@@ -21,6 +21,6 @@ pub use kubernetes::qualified_resource;
 pub use lock::FencedLockSpecExt;
 pub use postgres::DATABASE_EPOCHS_REMEDY;
 pub use registration::BoundaryTypeExt;
-pub use section::Target;
+pub use section::ExclusiveTarget;
 pub use spec::{PodIdentity, WriteBoundarySpecExt, is_built_in};
-pub use traits::{AfterDeletion, BoundaryTraits, GuardNames, Observation, OrphanMessages};
+pub use traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages};

@@ -1,9 +1,9 @@
 //! Describes boundaries of type MySQL.
 
 use super::{
-    section::{Section, Target},
+    section::{Section, ExclusiveTarget},
     sql,
-    traits::{AfterDeletion, BoundaryTraits, Observation, removal_command},
+    traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
 use crate::api::{
     mysql::{MySqlBoundary, MySqlBoundaryExt},
@@ -33,7 +33,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: true,
     explains_limits: false,
     reports_grants: false,
-    observation: Observation::CountsWrites,
+    observation: ObserveBehaviour::CountsWrites,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: sql::ROLLBACK_CAUSE,
     epochs_remedy: "set epochs: Database in spec.coordinator.external, or ",
@@ -50,7 +50,7 @@ impl Section for MySqlBoundary {
         Some(&self.connection)
     }
 
-    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         sql::targets(self.declared(), spec)
     }
 

@@ -1,9 +1,9 @@
 //! Describes boundaries of type Postgres.
 
 use super::{
-    section::{Section, Target},
+    section::{Section, ExclusiveTarget},
     sql,
-    traits::{AfterDeletion, BoundaryTraits, Observation, removal_command},
+    traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
 use crate::api::{
     postgres::{Connection, PostgresBoundary, PostgresBoundaryExt, SqlTables},
@@ -36,7 +36,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: true,
     explains_limits: false,
     reports_grants: true,
-    observation: Observation::CountsWrites,
+    observation: ObserveBehaviour::CountsWrites,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: sql::ROLLBACK_CAUSE,
     epochs_remedy: DATABASE_EPOCHS_REMEDY,
@@ -53,7 +53,7 @@ impl Section for PostgresBoundary {
         Some(&self.connection)
     }
 
-    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         sql::targets(self.declared(), spec)
     }
 

@@ -1,8 +1,8 @@
 //! Describes boundaries of type Redis.
 
 use super::{
-    section::{Section, Target},
-    traits::{AfterDeletion, BoundaryTraits, GuardNames, Observation, OrphanMessages, removal_command},
+    section::{Section, ExclusiveTarget},
+    traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages, removal_command},
 };
 use crate::api::{
     postgres::{Connection, SqlTables},
@@ -32,7 +32,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: false,
     explains_limits: false,
     reports_grants: false,
-    observation: Observation::ListsUsers,
+    observation: ObserveBehaviour::ListsUsers,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: "server was restarted, restored or failed over",
     epochs_remedy: "",
@@ -53,7 +53,7 @@ impl Section for RedisBoundary {
         Some(&self.connection)
     }
 
-    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         self.keys.iter().map(|keys| (spec.store_id(&self.connection), ["keys", &**keys])).collect()
     }
 

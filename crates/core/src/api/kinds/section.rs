@@ -6,7 +6,7 @@ use crate::api::{
 };
 
 /// The store ID and name of a guarded table, object or key pattern. No two locks may guard the same target.
-pub type Target<'a> = (String, [&'a str; 2]);
+pub type ExclusiveTarget<'a> = (String, [&'a str; 2]);
 
 /// The part of a WriteBoundary that belongs to one type. No method has a default, because a store that forgot its
 /// targets would let two locks guard the same one.
@@ -18,7 +18,7 @@ pub(super) trait Section {
     fn url(&self) -> Option<&Connection>;
 
     /// The targets that no other lock may guard. `spec` contains this section.
-    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<Target<'_>>;
+    fn targets(&self, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>>;
 
     /// The user-chosen names of the targets, as pairs of description and name.
     fn names(&self) -> Vec<(&'static str, &str)>;

@@ -2,8 +2,8 @@
 //! not derived from permissions.
 
 use super::{
-    section::{Section, Target},
-    traits::{AfterDeletion, BoundaryTraits, GuardNames, Observation, OrphanMessages},
+    section::{Section, ExclusiveTarget},
+    traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
     postgres::{Connection, SqlTables},
@@ -33,7 +33,7 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     may_stay_closed: false,
     explains_limits: true,
     reports_grants: false,
-    observation: Observation::WarnsPods,
+    observation: ObserveBehaviour::WarnsPods,
     after_deletion: AfterDeletion::Opens,
     rollback_cause: "cluster was restored",
     epochs_remedy: "",
@@ -54,7 +54,7 @@ impl Section for ServiceAccountBoundary {
         None
     }
 
-    fn targets(&self, _: &WriteBoundarySpec) -> Vec<Target<'_>> {
+    fn targets(&self, _: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'_>> {
         // The chart enrols an account for only one lock.
         Vec::new()
     }

@@ -2,8 +2,8 @@
 
 use super::{
     registration::{BoundaryTypeExt, section},
-    section::{Section, Target},
-    traits::{BoundaryTraits, Observation},
+    section::{Section, ExclusiveTarget},
+    traits::{BoundaryTraits, ObserveBehaviour},
 };
 use crate::api::{
     boundary_status::Contract,
@@ -65,7 +65,7 @@ pub trait WriteBoundarySpecExt {
     fn pod_identity(&self) -> Option<PodIdentity<'_>>;
 
     /// The tables, named objects or key patterns that no other lock may guard. Shared tables are not among them.
-    fn targets(&self) -> Vec<Target<'_>>;
+    fn targets(&self) -> Vec<ExclusiveTarget<'_>>;
 
     /// The user-chosen names of the targets, as pairs of description and name.
     fn names(&self) -> Vec<(&'static str, &str)>;
@@ -78,7 +78,7 @@ pub trait WriteBoundarySpecExt {
     fn declares(&self, capability: impl Fn(&BoundaryTraits) -> bool) -> bool;
 
     /// Whether the guard shows in this way what mode Enforce would refuse, when it is in mode Observe.
-    fn observes_by(&self, observation: Observation) -> bool;
+    fn observes_by(&self, observation: ObserveBehaviour) -> bool;
 
     /// The Secret and key with the store's URL. `None` with `spec.connection`, whose Secrets others maintain.
     fn url_key(&self) -> Option<&SecretKeyRef>;
@@ -130,7 +130,7 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
         Some(PodIdentity { containers: &objects.containers, reacquire: objects.reacquire })
     }
 
-    fn targets(&self) -> Vec<Target<'_>> {
+    fn targets(&self) -> Vec<ExclusiveTarget<'_>> {
         own_section(self).map_or_else(Vec::new, |section| section.targets(self))
     }
 
@@ -146,7 +146,7 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
         self.declared_types().any(|type_| capability(&type_.kind()))
     }
 
-    fn observes_by(&self, observation: Observation) -> bool {
+    fn observes_by(&self, observation: ObserveBehaviour) -> bool {
         self.declares(|kind| kind.observation == observation)
     }
 
@@ -218,7 +218,7 @@ mod tests {
     fn the_section_of_another_type_gives_no_backend_and_no_targets() {
         let spec = spec("Kubernetes", "redis", &json!({"keys": ["a:*"]}));
         assert!(!is_built_in(&spec) && spec.targets().is_empty());
-        assert!(spec.observes_by(Observation::ListsUsers) && !spec.observes_by(Observation::WarnsWriters));
+        assert!(spec.observes_by(ObserveBehaviour::ListsUsers) && !spec.observes_by(ObserveBehaviour::WarnsWriters));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What the descriptions of SQL databases have in common.
 
-use super::{section::Target, traits::OrphanMessages};
+use super::{section::ExclusiveTarget, traits::OrphanMessages};
 use crate::api::{
     postgres::SqlTables,
     write_boundary::{StoreIdExt, WriteBoundarySpec},
@@ -18,7 +18,7 @@ pub(super) const ORPHANED: OrphanMessages = OrphanMessages {
             TARGETS",
 };
 
-pub(super) fn targets<'a>(sql: SqlTables<'a>, spec: &WriteBoundarySpec) -> Vec<Target<'a>> {
+pub(super) fn targets<'a>(sql: SqlTables<'a>, spec: &WriteBoundarySpec) -> Vec<ExclusiveTarget<'a>> {
     let tables = sql.exclusive.iter();
     tables.map(|table| (spec.store_id(sql.connection), [&*table.schema, &*table.name])).collect()
 }

@@ -50,7 +50,7 @@ pub struct BoundaryTraits {
     /// Whether its backend reports the statements that grant a missing privilege.
     pub reports_grants: bool,
     /// What its guard does in mode Observe.
-    pub observation: Observation,
+    pub observation: ObserveBehaviour,
     /// What becomes of its guard when the WriteBoundary is deleted.
     pub after_deletion: AfterDeletion,
     /// Message fragment that names the cause of a fence that went backwards.
@@ -65,7 +65,7 @@ pub struct BoundaryTraits {
 
 /// How a guard in mode Observe shows what mode Enforce would refuse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Observation {
+pub enum ObserveBehaviour {
     /// There is no guard.
     Nothing,
     /// It counts the writes, in `status.observed`.

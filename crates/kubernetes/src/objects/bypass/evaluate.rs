@@ -7,7 +7,7 @@ use fencedlock_core::{
     util::text::examples,
 };
 use fencedlock_rules::{
-    finding::{Finding, Subject as FindingSubject},
+    finding::{Finding, FindingSubject},
     rbac::RbacPermission,
 };
 use serde_json::json;

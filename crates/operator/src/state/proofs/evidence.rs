@@ -28,10 +28,10 @@ use super::{
 use crate::decide::boundary::KnownFence;
 
 /// When this process set a fence or found it lost, and the result. It overrides examinations that began earlier.
-pub(super) type FenceMove = (Instant, KnownFence);
+pub(super) type FenceChange = (Instant, KnownFence);
 
 /// The fence, if it was moved after `instant`.
-pub(super) fn moved_after(moved: Option<FenceMove>, instant: Option<Instant>) -> Option<KnownFence> {
+pub(super) fn moved_after(moved: Option<FenceChange>, instant: Option<Instant>) -> Option<KnownFence> {
     moved.filter(|(at, _)| instant < Some(*at)).map(|(_, fence)| fence)
 }
 
@@ -50,7 +50,7 @@ pub(super) struct ProofEvidence {
     /// Set while the contract is withdrawn. Only an examination that starts after this time restores it.
     pub(super) withdrawn_until: Option<Instant>,
     /// When an activation last found the fence closed and draining, and for which owner.
-    pub(super) draining: Option<FenceMove>,
+    pub(super) draining: Option<FenceChange>,
     /// Whether the evidence is about a guard whose database issues the lock's epochs.
     pub(super) is_keyed: bool,
     /// The last reading of that guard's fences per key.
@@ -169,7 +169,7 @@ impl ProofEvidence {
     pub(super) fn for_verdict(
         &self,
         boundary: &WriteBoundary,
-        moved: Option<FenceMove>,
+        moved: Option<FenceChange>,
         date: Timestamp,
     ) -> BoundaryEvidence {
         let mut seen = self.seen.clone();

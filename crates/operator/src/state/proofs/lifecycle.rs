@@ -15,16 +15,16 @@ use tokio::time::Instant;
 
 use super::{
     drills::Drills,
-    evidence::{FenceMove, ProofEvidence, moved_after},
+    evidence::{FenceChange, ProofEvidence, moved_after},
     examination::Examined,
-    publication::Publication,
+    publication::ProofPublication,
     schedule::{ExaminationStart, MIN_EXAMINATION_GAP, REEXAMINE_DELAY, Schedule},
 };
 use crate::{
     decide::boundary::{fence_epoch, has_published_proof, is_rolled_back},
     objects::key::key_of,
     state::{
-        background::Progress,
+        background::JobProgress,
         schedule::{interval, next_slot},
     },
     write::boundary_conflicts::Overwrite,
@@ -33,14 +33,14 @@ use crate::{
 pub(super) struct Lifecycle {
     pub(super) schedule: Schedule,
     pub(super) evidence: ProofEvidence,
-    pub(super) publication: Publication,
+    pub(super) publication: ProofPublication,
     pub(super) drills: Drills,
     predates_leadership: bool,
 }
 
 /// The state of the current examination when its progress was last collected.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Attempt {
+pub(super) enum ExaminationState {
     Idle,
     Running,
     /// It failed, and may be retried after this time.
@@ -49,7 +49,7 @@ pub(super) enum Attempt {
 
 /// What a reconcile knows when it plans the next examination.
 pub(super) struct Planning {
-    pub(super) attempt: Attempt,
+    pub(super) attempt: ExaminationState,
     /// Whether that examination or a discarded one is running. Another one would use the same canary.
     pub(super) is_running: bool,
     pub(super) moved_by: MovedBy,
@@ -83,7 +83,7 @@ impl Lifecycle {
         let mut next = Self {
             schedule: Schedule::new(now + wait),
             evidence,
-            publication: Publication::default(),
+            publication: ProofPublication::default(),
             drills: Drills {
                 running: None,
                 last: boundary.status.as_ref().and_then(|status| status.drill.clone()),
@@ -176,28 +176,28 @@ impl Lifecycle {
     pub(super) fn collected(
         &mut self,
         boundary: &WriteBoundary,
-        progress: Option<Progress<Option<Examined>>>,
-        moved: Option<FenceMove>,
+        progress: Option<JobProgress<Option<Examined>>>,
+        moved: Option<FenceChange>,
         now: Instant,
         date: Timestamp,
-    ) -> Attempt {
+    ) -> ExaminationState {
         self.follow_status(boundary, now);
         match progress {
             None => {}
-            Some(Progress::Done(None)) => self.drills.running = None,
-            Some(Progress::Done(Some(examined))) => self.examined(boundary, examined, moved, now, date),
-            Some(Progress::Failed(failure, backoff)) => {
+            Some(JobProgress::Done(None)) => self.drills.running = None,
+            Some(JobProgress::Done(Some(examined))) => self.examined(boundary, examined, moved, now, date),
+            Some(JobProgress::Failed(failure, backoff)) => {
                 let cause = Finding::failed_check(failure.cause, failure.fault);
                 // A diagnosis that timed out does not replace the last one for the same cause.
                 if !failure.diagnosis.is_empty() || self.evidence.failure.as_ref() != Some(&cause) {
                     self.evidence.diagnosis = failure.diagnosis;
                 }
                 self.failed(cause, failure.voids_proof, now);
-                return Attempt::Failed(backoff);
+                return ExaminationState::Failed(backoff);
             }
-            Some(Progress::Running) => return Attempt::Running,
+            Some(JobProgress::Running) => return ExaminationState::Running,
         }
-        Attempt::Idle
+        ExaminationState::Idle
     }
 
     /// A reconcile ends: decides whether to examine the boundary now.
@@ -209,14 +209,14 @@ impl Lifecycle {
         date: Timestamp,
     ) -> Next {
         match attempt {
-            Attempt::Idle => {}
-            Attempt::Failed(backoff) => {
+            ExaminationState::Idle => {}
+            ExaminationState::Failed(backoff) => {
                 let has_changed = self.schedule.needs_reexamination && !is_running;
                 if !backoff.is_zero() && !has_changed && self.drills.pending(boundary).is_none() {
                     return Next::Wait(backoff);
                 }
             }
-            Attempt::Running => {
+            ExaminationState::Running => {
                 if self.drills.pending(boundary).is_some()
                     || moved_by.floor() > self.schedule.moved_by.floor()
                 {
@@ -322,7 +322,7 @@ impl Lifecycle {
         &mut self,
         boundary: &WriteBoundary,
         examined: Examined,
-        moved: Option<FenceMove>,
+        moved: Option<FenceChange>,
         now: Instant,
         date: Timestamp,
     ) {

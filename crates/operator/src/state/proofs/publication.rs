@@ -21,7 +21,7 @@ use crate::{
 };
 
 #[derive(Default)]
-pub(super) struct Publication {
+pub(super) struct ProofPublication {
     pub(super) unreported: UnreportedResults,
     /// Whether the last examination read a fence below the one that the status showed at its start.
     pub(super) found_rollback: bool,
@@ -36,7 +36,7 @@ pub(super) struct Publication {
     pub(super) conflict: StatusConflict,
 }
 
-impl Publication {
+impl ProofPublication {
     /// Adds the message about a void proof, if there is one.
     pub(super) fn report_void(&mut self, message: Option<String>) {
         self.unreported.void = message.or_else(|| self.unreported.void.take());

@@ -25,7 +25,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
     drills::drill_to_publish,
-    evidence::{FenceMove, ProofEvidence, moved_after},
+    evidence::{FenceChange, ProofEvidence, moved_after},
     examination::{ExaminationJob, Examined, Runner},
     lifecycle::{Lifecycle, Next, Planning},
     observed_writes,
@@ -36,8 +36,8 @@ use crate::{
         boundary::{KnownFence, UnreportedResults},
         observing::unlisted_writers,
     },
-    objects::key::{Key, key_of},
-    state::{background::Progress, periodic::PeriodicJob, schedule::refresh_interval},
+    objects::key::{ObjectKey, key_of},
+    state::{background::JobProgress, periodic::PeriodicJob, schedule::refresh_interval},
 };
 
 /// The examinations and proofs of one shard. [`Lifecycle`] describes the events.
@@ -45,7 +45,7 @@ pub(crate) struct Proofs {
     backends: Arc<dyn Backends>,
     records: PeriodicJob<Record, Option<Examined>>,
     /// The last move of each fence. It may precede the boundary's record, and outlasts a change of its spec.
-    moved: Mutex<HashMap<Key, FenceMove>>,
+    moved: Mutex<HashMap<ObjectKey, FenceChange>>,
     runner: Arc<Runner>,
 }
 
@@ -83,7 +83,7 @@ impl Proofs {
         Self { backends, records: PeriodicJob::default(), moved: Mutex::default(), runner: Arc::default() }
     }
 
-    fn apply<T>(&self, key: &Key, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> Option<T> {
+    fn apply<T>(&self, key: &ObjectKey, event: impl FnOnce(&mut Lifecycle, Instant) -> T) -> Option<T> {
         self.records.with(key, |record| record.apply(event))
     }
 
@@ -92,7 +92,7 @@ impl Proofs {
         self.records.current(boundary, |record| read(&record.state))
     }
 
-    fn last_move(&self, key: &Key) -> Option<FenceMove> {
+    fn last_move(&self, key: &ObjectKey) -> Option<FenceChange> {
         self.moved.lock().get(key).cloned()
     }
 
@@ -126,7 +126,7 @@ impl Proofs {
             let is_running = run.is_running();
             let progress = run.collect();
             let (probes, is_running) = match &progress {
-                Some(Progress::Done(examined)) => {
+                Some(JobProgress::Done(examined)) => {
                     let outcomes = examined.as_ref().map(|examined| proof::outcomes(&examined.examination));
                     (outcomes.as_deref().map(proof::results), run.is_running())
                 }
@@ -180,34 +180,34 @@ impl Proofs {
     }
 
     /// Makes an examination due now, because the boundary changed.
-    pub(crate) fn examine_now(&self, key: &Key) {
+    pub(crate) fn examine_now(&self, key: &ObjectKey) {
         self.apply(key, Lifecycle::changed);
     }
 
-    pub(crate) fn activation_failed(&self, key: &Key) {
+    pub(crate) fn activation_failed(&self, key: &ObjectKey) {
         self.apply(key, Lifecycle::activation_failed);
     }
 
     /// Withdraws the boundary's contract. Examinations that start within `timeout` cannot restore it.
-    pub(crate) fn withdraw(&self, key: &Key, cause: &str, timeout: Duration) {
+    pub(crate) fn withdraw(&self, key: &ObjectKey, cause: &str, timeout: Duration) {
         self.apply(key, |state, now| state.withdraw(cause, now + timeout));
     }
 
     /// Makes a withdrawal last for `duration` from now. Returns false if the contract is not withdrawn.
-    pub(crate) fn hold_withdrawal(&self, key: &Key, duration: Duration) -> bool {
+    pub(crate) fn hold_withdrawal(&self, key: &ObjectKey, duration: Duration) -> bool {
         self.apply(key, |state, now| state.hold_withdrawal(now + duration)).unwrap_or(false)
     }
 
     /// Records that the fence is closed for `owner` and drains. This affects the verdict only, because
     /// `status.fence` must not show the owner before it is admitted.
-    pub(crate) fn fence_draining(&self, key: &Key, owner: &Owner) {
+    pub(crate) fn fence_draining(&self, key: &ObjectKey, owner: &Owner) {
         let fence = Some((owner.epoch, owner.holder().to_owned()));
         self.apply(key, |state, now| state.evidence.draining = Some((now, fence)));
     }
 
     /// Records the success of an activation that began at `started`. An activation keeps running when its grant
     /// is replaced, so its response can arrive after that of a later epoch.
-    pub(crate) fn fence_activated(&self, key: &Key, owner: &Owner, started: Instant) {
+    pub(crate) fn fence_activated(&self, key: &ObjectKey, owner: &Owner, started: Instant) {
         if moved_after(self.last_move(key), Some(started))
             .flatten()
             .is_none_or(|(epoch, _)| epoch <= owner.epoch)
@@ -217,7 +217,7 @@ impl Proofs {
     }
 
     /// Records that a fence was moved by an activation, or lost (`None`).
-    pub(crate) fn fence_moved(&self, key: &Key, fence: KnownFence) {
+    pub(crate) fn fence_moved(&self, key: &ObjectKey, fence: KnownFence) {
         if fence.is_some() {
             self.apply(key, |state, _| state.fence_set());
         }
@@ -236,7 +236,7 @@ impl Proofs {
     }
 
     /// Marks all results as reported and `status` as recorded.
-    pub(crate) fn mark_reported(&self, key: &Key, status: &WriteBoundaryStatus) {
+    pub(crate) fn mark_reported(&self, key: &ObjectKey, status: &WriteBoundaryStatus) {
         self.apply(key, |state, _| state.publication.reported(status));
     }
 
@@ -248,7 +248,7 @@ impl Proofs {
 
     /// Drops all state of a deleted boundary. A new boundary of the same name waits for the running
     /// examination, because both would use the same canary.
-    pub(crate) fn forget(&self, key: &Key) {
+    pub(crate) fn forget(&self, key: &ObjectKey) {
         self.records.abandon(key);
         self.moved.lock().remove(key);
     }
@@ -265,13 +265,13 @@ impl Proofs {
     }
 
     /// The fence that this process set, unless an examination has read it since.
-    pub(crate) fn moved_to(&self, key: &Key) -> Option<KnownFence> {
+    pub(crate) fn moved_to(&self, key: &ObjectKey) -> Option<KnownFence> {
         let examined_at = self.records.with(key, |record| record.state.evidence.last_started()).flatten();
         moved_after(self.last_move(key), examined_at)
     }
 
     /// The latest fence from an activation or an examination, or `None` if this process has not seen it.
-    pub(crate) fn fence(&self, key: &Key) -> Option<KnownFence> {
+    pub(crate) fn fence(&self, key: &ObjectKey) -> Option<KnownFence> {
         self.moved_to(key).or_else(|| self.records.with(key, |record| record.state.evidence.last_fence())?)
     }
 
@@ -281,7 +281,7 @@ impl Proofs {
     }
 
     /// The results that await [`Proofs::mark_reported`]. Omits a fence reading if the fence has moved since.
-    pub(crate) fn unreported(&self, key: &Key) -> UnreportedResults {
+    pub(crate) fn unreported(&self, key: &ObjectKey) -> UnreportedResults {
         let was_moved = self.moved_to(key).is_some();
         let unreported =
             self.records.with(key, |record| record.state.publication.unreported.clone()).unwrap_or_default();
@@ -515,7 +515,7 @@ mod tests {
 
     #[test]
     fn late_response_of_an_earlier_activation_does_not_lower_the_fence() {
-        let (proofs, key) = (Proofs::default(), Key::new("n", "db"));
+        let (proofs, key) = (Proofs::default(), ObjectKey::new("n", "db"));
         let activate = |epoch: u64, started| {
             proofs.fence_activated(&key, &Owner::nobody(epoch.try_into().unwrap()), started);
             proofs.fence(&key).flatten().map(|(epoch, _)| epoch.get())

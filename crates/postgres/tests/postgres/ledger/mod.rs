@@ -16,7 +16,7 @@ use fencedlock_client::ledger::{
 use fencedlock_core::api::GuardMode;
 use fencedlock_postgres::{
     Postgres,
-    ledger::read::{OperationFilter, Reader},
+    ledger::read::{LedgerReader, OperationFilter},
     trigger,
 };
 use fencedlock_store::{Activation, Backend, ConnectionSource};
@@ -128,10 +128,13 @@ impl Fixture {
         }
     }
 
-    async fn reader(&self, role: &str) -> Reader {
-        Reader::connect(&ConnectionSource::Given { url: self.db.url(role), authorities: None }, location())
-            .await
-            .unwrap()
+    async fn reader(&self, role: &str) -> LedgerReader {
+        LedgerReader::connect(
+            &ConnectionSource::Given { url: self.db.url(role), authorities: None },
+            location(),
+        )
+        .await
+        .unwrap()
     }
 
     /// Returns the work items that the ledger lists as sent more than once.
