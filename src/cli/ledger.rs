@@ -16,7 +16,7 @@ use fencedlock_core::{
     api::{Ledger, ShortDuration, WriteBoundary, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
     util::text::{printable, shorten},
 };
-use fencedlock_postgres::ledger::read::{Operation, OperationFilter, LedgerReader};
+use fencedlock_postgres::ledger::read::{LedgerReader, Operation, OperationFilter};
 use fencedlock_store::StoreError;
 use kube::ResourceExt;
 
@@ -152,7 +152,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
 /// The longest time that the receiver retains an idempotency key; `None` means indefinitely. Zero if the
 /// boundary declares no idempotency key, even if workers send one.
 fn key_ttl(spec: &WriteBoundarySpec) -> Option<Duration> {
-    match spec.external.as_ref().and_then(|external| external.idempotency_key.as_ref()) {
+    match spec.receiver_settings().and_then(|receiver| receiver.idempotency_key.as_ref()) {
         Some(key) => key.ttl.map(ShortDuration::get),
         None => Some(Duration::ZERO),
     }

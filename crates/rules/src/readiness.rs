@@ -78,7 +78,7 @@ fn working_guard<'a>(input: &ReadinessInput<'a>) -> Result<&'a WriteBoundaryStat
 fn from_observation(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Readiness {
     let spec = &input.boundary.spec;
     let lists_users = |type_: &BoundaryType| type_.kind().observation == ObserveBehaviour::ListsUsers;
-    if let Some(account) = &spec.service_account {
+    if let Some(account) = spec.account_settings() {
         for_account(input, status, account)
     } else if let Some(store) = spec.declared_types().find(lists_users) {
         from_listed_users(store, status)

@@ -2,7 +2,10 @@
 //! offline audit share these rules.
 
 use fencedlock_core::{
-    api::{Coverage, LimitName, NameList, NameListExt, WriteBoundarySpec, WriteException},
+    api::{
+        Coverage, LimitName, NameList, NameListExt, WriteBoundarySpec, WriteException,
+        kinds::WriteBoundarySpecExt,
+    },
     util::text::shorten,
     with_fields,
 };
@@ -15,7 +18,7 @@ pub const DELEGATED_EFFECTS: &str = "effects outside the API server (External bo
 
 /// Whether a proof of the boundary establishes a contract. `Ignore` and `FormerOwners` rule that out.
 pub fn gives_contract(spec: &WriteBoundarySpec) -> bool {
-    spec.service_account.as_ref().is_none_or(|account| account.declared_limits().is_empty())
+    spec.account_settings().is_none_or(|account| account.declared_limits().is_empty())
 }
 
 /// The limits that follow from the spec and from the controller's known `effects` outside the API server,
@@ -25,7 +28,7 @@ pub fn limits(
     effects: &[String],
     has_external_boundary: bool,
 ) -> Vec<(LimitName, String)> {
-    let Some(account) = &spec.service_account else { return Vec::new() };
+    let Some(account) = spec.account_settings() else { return Vec::new() };
     let describe = |limit| {
         let cause = if limit == LimitName::FailsOpen {
             "a failover that the operator does not see is not fenced: set spec.serviceAccount.refuse to \
@@ -54,7 +57,7 @@ pub fn coverage(
     pod_namespace: &str,
     has_delegated_effects: bool,
 ) -> Option<Coverage> {
-    let account = spec.service_account.as_ref()?;
+    let account = spec.account_settings()?;
     let guarded = ["all API writes"].into_iter().chain(has_delegated_effects.then_some(DELEGATED_EFFECTS));
     let exempt = account
         .exempt_subjects

@@ -8,6 +8,7 @@ use fencedlock_core::{
         BoundaryAdditions, BoundaryVerdict, Coverage, CoverageExt, FencedLockStatus, InFlight, Observed,
         OwnerGrant, Refuse, ServiceAccountBoundary, Verdict, WriteBoundary,
         conditions::{find, lock as on_lock, reason},
+        kinds::WriteBoundarySpecExt,
     },
     epoch::recorded::GrantState,
     util::text::{age, plural, printable, shorten},
@@ -250,7 +251,7 @@ fn boundary_details(
     let mut rows: Vec<_> = status.coverage.iter().flat_map(Coverage::rows).collect();
     rows.extend(additions.and_then(|additions| last_claim(additions, now)).map(|text| ("Last claim", text)));
     rows.extend(status.keys.map(|keys| ("Keys", format!("about {}", keys.estimated_count))));
-    if let Some(account) = &boundary.spec.service_account {
+    if let Some(account) = boundary.spec.account_settings() {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
     let harmless = boundary.spec.harmless_writes.iter();

@@ -7,7 +7,8 @@ use fencedlock_catalog::findings::{
     finding::{AuditFinding, Severity},
 };
 use fencedlock_core::api::{
-    BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch, kinds::WriteBoundarySpecExt,
+    BoundaryType, BoundaryVerdict, PostgresBoundary, WriteBoundarySpec, WritesPerEpoch,
+    kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
     acceptance, boundary,
@@ -50,11 +51,24 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
     }
     findings.extend(expires_soon(boundary));
     findings.extend(lock_as_receiver(boundary.spec));
-    let postgres = boundary.spec.postgres.as_ref();
-    findings.extend(postgres.into_iter().flat_map(role_patterns));
+    findings.extend(boundary.spec.declared_types().flat_map(|type_| section_findings(boundary.spec, type_)));
     findings
-        .extend(postgres.and_then(|postgres| statement_finding(postgres, boundary.spec.writes_per_epoch)));
-    findings
+}
+
+/// Applies the rules that only one type's section has.
+fn section_findings(spec: &WriteBoundarySpec, type_: BoundaryType) -> Vec<AuditFinding> {
+    match type_ {
+        BoundaryType::Postgres => {
+            let findings =
+                |postgres| role_patterns(postgres).chain(statement_finding(postgres, spec.writes_per_epoch));
+            spec.postgres.iter().flat_map(findings).collect()
+        }
+        BoundaryType::Kubernetes
+        | BoundaryType::Redis
+        | BoundaryType::External
+        | BoundaryType::ServiceAccount
+        | BoundaryType::MySQL => Vec::new(),
+    }
 }
 
 /// Converts a schema validation error of a WriteBoundary into a finding.

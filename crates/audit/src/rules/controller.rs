@@ -7,7 +7,7 @@ use fencedlock_catalog::{
     systems::KnownController,
 };
 use fencedlock_core::{
-    api::{Reacquire, Refuse, WriteBoundarySpec},
+    api::{Reacquire, Refuse, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
     util::text::shorten,
 };
 
@@ -18,7 +18,7 @@ pub(crate) fn check(
     controllers: &[&KnownController],
     workloads: &[String],
 ) -> Vec<AuditFinding> {
-    let Some(account) = &spec.service_account else { return Vec::new() };
+    let Some(account) = spec.account_settings() else { return Vec::new() };
     let admits_only_owner = account.refuse == Refuse::AllButOwner;
     let mut findings = Vec::new();
     let mut report = |field: &str, message: String| {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use fencedlock_catalog::systems::catalog;
 use fencedlock_client::apiserver;
-use fencedlock_core::api::{FencedLock, ServiceAccountBoundary, WriteBoundary};
+use fencedlock_core::api::{FencedLock, ServiceAccountBoundary, WriteBoundary, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::trial::{ContainerLog, PodLog, Trial};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -28,7 +28,7 @@ pub async fn gather(
 ) -> BTreeMap<String, Result<Trial, String>> {
     let mut trials = BTreeMap::new();
     for boundary in boundaries.iter().filter(|boundary| boundary.spec.observes()) {
-        if let Some(account) = &boundary.spec.service_account {
+        if let Some(account) = boundary.spec.account_settings() {
             trials.insert(boundary.name_any(), read(client, lock, account).await);
         }
     }

@@ -288,14 +288,6 @@ impl FencedLockStatus {
     pub fn recorded(&self) -> Option<OwnerRecord<'_>> {
         OwnerRecord::of(self.grant.as_ref(), self.revoked.as_ref())
     }
-
-    /// Whether the lock has an enforcing Redis boundary. Its owner then logs in with the password whose hash
-    /// is part of its identity.
-    pub fn is_enforced_at_redis(&self) -> bool {
-        self.boundaries.iter().any(|boundary| {
-            (boundary.type_, boundary.mode) == (Some(BoundaryType::Redis), Some(GuardMode::Enforce))
-        })
-    }
 }
 
 /// Whether a lock's holder may work.

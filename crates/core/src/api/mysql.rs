@@ -65,6 +65,7 @@ impl MySqlBoundaryExt for MySqlBoundary {
             shared_with: &self.shared_with,
             writers: &self.writer_users,
             key_retention: self.key_retention,
+            is_conditional: false,
         }
     }
 }

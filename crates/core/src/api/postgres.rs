@@ -66,6 +66,7 @@ impl PostgresBoundaryExt for PostgresBoundary {
             shared_with: &self.shared_with,
             writers: &self.writer_roles,
             key_retention: self.key_retention,
+            is_conditional: self.conditional_update.is_some(),
         }
     }
 }
@@ -87,6 +88,8 @@ pub struct SqlTables<'a> {
     pub writers: &'a [String],
     /// How long an unused key keeps its fence.
     pub key_retention: Option<ShortDuration>,
+    /// Whether the guard is the application's own statement, and not one that the operator installs.
+    pub is_conditional: bool,
 }
 
 impl<'a> SqlTables<'a> {

@@ -52,7 +52,7 @@ pub fn declared_ids(namespace: &str, boundary: &str, spec: &WriteBoundarySpec) -
         let store_id = spec.store_id(sql.connection);
         ids.extend(sql.names().map(|(schema, name)| GuardId::table(namespace, &store_id, schema, name)));
     }
-    for target in spec.kubernetes.iter().flat_map(|kubernetes| &kubernetes.targets) {
+    for target in spec.object_settings().into_iter().flat_map(|objects| &objects.targets) {
         let resource = qualified_resource(&target.group, &target.resource);
         ids.extend(target.names.iter().map(|name| GuardId::object(namespace, &resource, name)));
         ids.push(GuardId::label(namespace, &resource, boundary));

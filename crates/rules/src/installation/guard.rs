@@ -70,7 +70,7 @@ impl AdmissionGuard {
         if spec.observes() || !(has_proof || is_relied_on) {
             return None;
         }
-        if let Some(kubernetes) = &spec.kubernetes {
+        if let Some(kubernetes) = spec.object_settings() {
             let by_name = has_proof
                 && kubernetes.targets.iter().all(|target| target.selector.is_none())
                 && status.limits.iter().all(|limit| limit.name != LimitName::CreateNotFenced);
@@ -131,7 +131,11 @@ impl AdmissionGuard {
                 parts
             })
             .collect();
-        if releases.is_empty() { vec![vec![Part::new(PartKind::RoleBinding, &fence, enrols)]] } else { releases }
+        if releases.is_empty() {
+            vec![vec![Part::new(PartKind::RoleBinding, &fence, enrols)]]
+        } else {
+            releases
+        }
     }
 }
 

@@ -1,14 +1,10 @@
 //! Describes boundaries of type External, which have no guard.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, OrphanMessages, removal_command},
 };
-use crate::api::{
-    external::ExternalBoundary,
-    postgres::{Connection, SqlTables},
-    write_boundary::WriteBoundarySpec,
-};
+use crate::api::{external::ExternalBoundary, postgres::Connection, write_boundary::WriteBoundarySpec};
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     can_refuse: false,
@@ -41,8 +37,8 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 };
 
 impl Section for ExternalBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        None
+    fn protected(&self) -> Protected<'_> {
+        Protected::Receiver(self)
     }
 
     fn url(&self) -> Option<&Connection> {

@@ -1,14 +1,10 @@
 //! Describes boundaries of type Kubernetes.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
-use crate::api::{
-    kubernetes::KubernetesBoundary,
-    postgres::{Connection, SqlTables},
-    write_boundary::WriteBoundarySpec,
-};
+use crate::api::{kubernetes::KubernetesBoundary, postgres::Connection, write_boundary::WriteBoundarySpec};
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     can_refuse: true,
@@ -59,8 +55,8 @@ pub fn qualified_resource(group: &str, plural: &str) -> String {
 }
 
 impl Section for KubernetesBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        None
+    fn protected(&self) -> Protected<'_> {
+        Protected::Objects(self)
     }
 
     fn url(&self) -> Option<&Connection> {

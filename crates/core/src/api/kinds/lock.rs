@@ -2,9 +2,20 @@
 
 use super::registration::BoundaryTypeExt;
 use crate::api::{
-    fenced_lock::{EpochSource, FencedLockSpec, TokenKind},
-    write_boundary::WriteBoundarySpec,
+    fenced_lock::{EpochSource, FencedLockSpec, FencedLockStatus, TokenKind},
+    write_boundary::{GuardMode, WriteBoundarySpec},
 };
+
+impl FencedLockStatus {
+    /// Whether the lock has an enforcing Redis boundary. Its owner then logs in with the password whose hash
+    /// is part of its identity.
+    pub fn is_enforced_at_redis(&self) -> bool {
+        self.boundaries.iter().any(|boundary| {
+            boundary.mode == Some(GuardMode::Enforce)
+                && boundary.type_.is_some_and(|type_| type_.kind().needs_password_hash)
+        })
+    }
+}
 
 impl FencedLockSpec {
     /// Whether each guarded database issues the lock's epochs, and keeps a fence per key.

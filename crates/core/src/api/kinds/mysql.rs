@@ -1,13 +1,13 @@
 //! Describes boundaries of type MySQL.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     sql,
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
 use crate::api::{
     mysql::{MySqlBoundary, MySqlBoundaryExt},
-    postgres::{Connection, SqlTables},
+    postgres::Connection,
     write_boundary::WriteBoundarySpec,
 };
 
@@ -42,8 +42,8 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 };
 
 impl Section for MySqlBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        Some(self.declared())
+    fn protected(&self) -> Protected<'_> {
+        Protected::Tables(self.declared())
     }
 
     fn url(&self) -> Option<&Connection> {

@@ -1,12 +1,12 @@
 //! Describes boundaries of type Postgres.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     sql,
     traits::{AfterDeletion, BoundaryTraits, ObserveBehaviour, removal_command},
 };
 use crate::api::{
-    postgres::{Connection, PostgresBoundary, PostgresBoundaryExt, SqlTables},
+    postgres::{Connection, PostgresBoundary, PostgresBoundaryExt},
     write_boundary::WriteBoundarySpec,
 };
 
@@ -45,8 +45,8 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
 };
 
 impl Section for PostgresBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        Some(self.declared())
+    fn protected(&self) -> Protected<'_> {
+        Protected::Tables(self.declared())
     }
 
     fn url(&self) -> Option<&Connection> {

@@ -1,11 +1,11 @@
 //! Describes boundaries of type Redis.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages, removal_command},
 };
 use crate::api::{
-    postgres::{Connection, SqlTables},
+    postgres::Connection,
     redis::RedisBoundary,
     write_boundary::{StoreIdExt, WriteBoundarySpec},
 };
@@ -45,8 +45,8 @@ fn removal(names: GuardNames<'_>) -> String {
 }
 
 impl Section for RedisBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        None
+    fn protected(&self) -> Protected<'_> {
+        Protected::Keys
     }
 
     fn url(&self) -> Option<&Connection> {

@@ -2,13 +2,11 @@
 //! not derived from permissions.
 
 use super::{
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     traits::{AfterDeletion, BoundaryTraits, GuardNames, ObserveBehaviour, OrphanMessages},
 };
 use crate::api::{
-    postgres::{Connection, SqlTables},
-    service_account::ServiceAccountBoundary,
-    write_boundary::WriteBoundarySpec,
+    postgres::Connection, service_account::ServiceAccountBoundary, write_boundary::WriteBoundarySpec,
 };
 
 pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
@@ -46,8 +44,8 @@ fn removal(_: GuardNames<'_>) -> String {
 }
 
 impl Section for ServiceAccountBoundary {
-    fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        None
+    fn protected(&self) -> Protected<'_> {
+        Protected::Account(self)
     }
 
     fn url(&self) -> Option<&Connection> {

@@ -2,15 +2,15 @@
 
 use super::{
     registration::{BoundaryTypeExt, section},
-    section::{Section, ExclusiveTarget},
+    section::{ExclusiveTarget, Protected, Section},
     traits::{BoundaryTraits, ObserveBehaviour},
 };
 use crate::api::{
     boundary_status::Contract,
-    external::Ledger,
-    kubernetes::{ClaimKind, Reacquire},
+    external::{ExternalBoundary, Ledger},
+    kubernetes::{ClaimKind, KubernetesBoundary, Reacquire},
     postgres::{SecretKeyRef, SqlTables},
-    service_account::InFlight,
+    service_account::{InFlight, ServiceAccountBoundary},
     write_boundary::{BoundaryType, GuardMode, WriteBoundarySpec},
 };
 
@@ -37,7 +37,7 @@ impl WriteBoundarySpec {
 
     /// Whether the guard is the application's own statement, which learns of a new owner by its first write.
     pub fn is_conditional(&self) -> bool {
-        self.postgres.as_ref().is_some_and(|postgres| postgres.conditional_update.is_some())
+        self.sql_tables().is_some_and(|sql| sql.is_conditional)
     }
 
     /// Whether the guard is in mode Observe, the default for guards that the operator installs.
@@ -50,6 +50,15 @@ impl WriteBoundarySpec {
 pub trait WriteBoundarySpecExt {
     /// The tables of a boundary in a SQL database.
     fn sql_tables(&self) -> Option<SqlTables<'_>>;
+
+    /// The settings of a boundary that guards objects in the API server.
+    fn object_settings(&self) -> Option<&KubernetesBoundary>;
+
+    /// The settings of a boundary that fences every API write of an account.
+    fn account_settings(&self) -> Option<&ServiceAccountBoundary>;
+
+    /// The settings of a boundary whose receiver cannot refuse a former owner.
+    fn receiver_settings(&self) -> Option<&ExternalBoundary>;
 
     /// `mode`, or Observe if it is unset. The CRD cannot declare that default, because it would also apply to
     /// the boundaries that must have no mode.
@@ -107,7 +116,31 @@ pub trait WriteBoundarySpecExt {
 
 impl WriteBoundarySpecExt for WriteBoundarySpec {
     fn sql_tables(&self) -> Option<SqlTables<'_>> {
-        sections(self).find_map(Section::sql_tables)
+        sections(self).find_map(|section| match section.protected() {
+            Protected::Tables(settings) => Some(settings),
+            _ => None,
+        })
+    }
+
+    fn object_settings(&self) -> Option<&KubernetesBoundary> {
+        sections(self).find_map(|section| match section.protected() {
+            Protected::Objects(settings) => Some(settings),
+            _ => None,
+        })
+    }
+
+    fn account_settings(&self) -> Option<&ServiceAccountBoundary> {
+        sections(self).find_map(|section| match section.protected() {
+            Protected::Account(settings) => Some(settings),
+            _ => None,
+        })
+    }
+
+    fn receiver_settings(&self) -> Option<&ExternalBoundary> {
+        sections(self).find_map(|section| match section.protected() {
+            Protected::Receiver(settings) => Some(settings),
+            _ => None,
+        })
     }
 
     fn mode_or_default(&self) -> GuardMode {
@@ -123,10 +156,10 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn pod_identity(&self) -> Option<PodIdentity<'_>> {
-        if let Some(account) = &self.service_account {
+        if let Some(account) = self.account_settings() {
             return Some(PodIdentity { containers: &account.containers, reacquire: account.reacquire });
         }
-        let objects = self.kubernetes.as_ref().filter(|objects| objects.claim == ClaimKind::PodIdentity)?;
+        let objects = self.object_settings().filter(|objects| objects.claim == ClaimKind::PodIdentity)?;
         Some(PodIdentity { containers: &objects.containers, reacquire: objects.reacquire })
     }
 
@@ -156,7 +189,7 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn guarded_entries(&self) -> Vec<String> {
-        let others = sections(self).filter(|section| section.sql_tables().is_none());
+        let others = sections(self).filter(|section| !has_tables(*section));
         sql_section(self).into_iter().chain(others).flat_map(Section::guarded_entries).collect()
     }
 
@@ -165,20 +198,20 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
     }
 
     fn fenced_account(&self) -> Option<&str> {
-        self.service_account.as_ref().map(|account| account.name.as_str())
+        self.account_settings().map(|account| account.name.as_str())
     }
 
     fn drains(&self) -> bool {
-        let account = self.service_account.as_ref();
+        let account = self.account_settings();
         !self.observes() && account.is_some_and(|account| account.in_flight != InFlight::Ignore)
     }
 
     fn receiver(&self) -> Option<&str> {
-        self.external.as_ref().map(|external| external.receiver.as_str())
+        self.receiver_settings().map(|external| external.receiver.as_str())
     }
 
     fn ledger(&self) -> Option<&Ledger> {
-        self.external.as_ref()?.ledger.as_ref()
+        self.receiver_settings()?.ledger.as_ref()
     }
 
     fn guards_ledger(&self, ledger: &Ledger) -> bool {
@@ -195,7 +228,11 @@ fn sections(spec: &WriteBoundarySpec) -> impl Iterator<Item = &dyn Section> {
 
 /// The section that [`WriteBoundarySpecExt::sql_tables`] describes.
 fn sql_section(spec: &WriteBoundarySpec) -> Option<&dyn Section> {
-    sections(spec).find(|section| section.sql_tables().is_some())
+    sections(spec).find(|section| has_tables(*section))
+}
+
+fn has_tables(section: &dyn Section) -> bool {
+    matches!(section.protected(), Protected::Tables(_))
 }
 
 /// The section with the boundary's targets. An invalid spec that has the section of another SQL database still
@@ -218,7 +255,10 @@ mod tests {
     fn the_section_of_another_type_gives_no_backend_and_no_targets() {
         let spec = spec("Kubernetes", "redis", &json!({"keys": ["a:*"]}));
         assert!(!is_built_in(&spec) && spec.targets().is_empty());
-        assert!(spec.observes_by(ObserveBehaviour::ListsUsers) && !spec.observes_by(ObserveBehaviour::WarnsWriters));
+        assert!(
+            spec.observes_by(ObserveBehaviour::ListsUsers)
+                && !spec.observes_by(ObserveBehaviour::WarnsWriters)
+        );
     }
 
     #[test]
