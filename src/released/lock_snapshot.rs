@@ -1,4 +1,4 @@
-//! The released input of a lock's decision, which contains the released evidence.
+//! The released input and result of a lock's decision.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,16 +6,16 @@ use std::{
 };
 
 use fencedlock_core::{
-    api::{FencedLock, WriteBoundary},
+    api::{FencedLock, FencedLockStatus, WriteBoundary},
     epoch::{
-        Epoch,
+        Epoch, grant,
         grant::LeaseRead,
         mint::{Reservation, ReservationError, TrustedFence},
     },
 };
 use fencedlock_operator::{
     decide as internal,
-    decide::{Freshness, LockDecision},
+    decide::{Freshness, RequiredRead, events::EventDraft},
 };
 use fencedlock_rules::{owner::PodRead, schema::FieldError};
 use k8s_openapi::jiff::Timestamp;
@@ -138,6 +138,25 @@ impl LockSnapshot {
     }
 }
 
+/// The next status and follow-up actions for one lock.
+#[derive(Clone, Debug)]
+pub struct LockDecision {
+    /// The next status.
+    pub status: FencedLockStatus,
+    /// The decision on the epoch and the grant.
+    pub grant: grant::GrantDecision,
+    /// A reservation that has to be written before the status is.
+    pub reserve: Option<Reservation>,
+    /// Boundaries that have to be activated once the status, with its grant, is recorded.
+    pub activate: Vec<String>,
+    /// Events to publish after the status is written.
+    pub announcements: Vec<EventDraft>,
+    /// The time at which this decision expires even if no input changes.
+    pub until: Option<Timestamp>,
+    /// The read that is required before this decision may be applied.
+    pub needs: Option<RequiredRead>,
+}
+
 /// Evaluates one lock and computes its next status and follow-up actions.
 pub fn decide(observed: &LockSnapshot) -> LockDecision {
     let activations = observed.activations.iter().map(|(name, state)| (name.clone(), state.to_internal()));
@@ -161,5 +180,7 @@ pub fn decide(observed: &LockSnapshot) -> LockDecision {
         fences_read: observed.fences_read,
         now: observed.now,
     };
-    internal::decide(&observed, false, None).decision
+    let internal::LockDecision { status, grant, reserve, activate, announcements, until, needs, .. } =
+        internal::decide(&observed, false, None);
+    LockDecision { status, grant, reserve, activate, announcements, until, needs }
 }

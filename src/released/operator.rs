@@ -6,13 +6,11 @@ pub use self::decide::events as announce;
 pub use super::adapters::run;
 
 pub mod decide {
-    pub use fencedlock_operator::decide::{
-        Freshness, LockDecision as Decision, LockDecision, RequiredRead as Needs, RequiredRead, holder,
-    };
+    pub use fencedlock_operator::decide::{Freshness, RequiredRead as Needs, RequiredRead, holder};
 
     pub use crate::released::lock_snapshot::{
         BoundaryEntry, BoundaryEntry as Counted, BoundaryEntryState, BoundaryEntryState as CountedState,
-        LockSnapshot, LockSnapshot as Observed, UnreadFence, decide,
+        LockDecision, LockDecision as Decision, LockSnapshot, LockSnapshot as Observed, UnreadFence, decide,
     };
 
     pub mod enrolment {

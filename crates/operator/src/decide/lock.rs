@@ -63,6 +63,8 @@ pub struct LockDecision {
     pub until: Option<Timestamp>,
     /// The read that is required before this decision may be applied.
     pub needs: Option<RequiredRead>,
+    /// The fields of the next status that [`FencedLockStatus`] lacks.
+    pub additions: LockAdditions,
 }
 
 /// A read that is required before a decision may be applied.
@@ -80,21 +82,11 @@ pub enum RequiredRead {
     FreshBoundaries,
 }
 
-/// A decision, and the status fields that [`FencedLockStatus`] lacks.
-pub struct ExtendedDecision {
-    pub decision: LockDecision,
-    pub(crate) additions: LockAdditions,
-}
-
 /// Computes a lock's next status, and what has to be done for it.
 ///
 /// `has_lapsed` means that the Lease was not renewed for longer than it lasts.
 /// `last_renewal` is that of the recorded grant's term, if the term was seen to end.
-pub fn decide(
-    observed: &LockSnapshot,
-    has_lapsed: bool,
-    last_renewal: Option<Timestamp>,
-) -> ExtendedDecision {
+pub fn decide(observed: &LockSnapshot, has_lapsed: bool, last_renewal: Option<Timestamp>) -> LockDecision {
     let before = observed.lock.status.clone().unwrap_or_default();
     let now = Time(truncate_to_seconds(observed.now));
 
@@ -123,7 +115,7 @@ pub fn decide(
         additions.status.valid_until = assessment.evaluation.until.map(|at| Time(truncate_to_seconds(at)));
     }
     let drained_at = next_restart_drain_end(observed, status.grant.as_ref(), &status.recent_owners);
-    let decision = LockDecision {
+    LockDecision {
         announcements,
         activate,
         until: [
@@ -140,8 +132,8 @@ pub fn decide(
         reserve: epochs.reserve,
         grant: epochs.decision,
         status,
-    };
-    ExtendedDecision { decision, additions }
+        additions,
+    }
 }
 
 /// The next epoch and grant, and the writes that they require.

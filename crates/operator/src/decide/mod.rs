@@ -17,5 +17,5 @@ pub(crate) mod problems;
 mod taken;
 mod terms;
 
-pub use lock::{ExtendedDecision, LockDecision, RequiredRead, decide};
+pub use lock::{LockDecision, RequiredRead, decide};
 pub use observed::{BoundaryEntry, BoundaryEntryState, Freshness, LockSnapshot, UnreadFence, holder};

@@ -25,8 +25,8 @@ use serde_json::json;
 use super::activation;
 use crate::{
     decide::{
-        BoundaryEntryState, ExtendedDecision, Freshness, LockDecision, LockSnapshot, RequiredRead,
-        UnreadFence, closing::owner_at, events, holder,
+        BoundaryEntryState, Freshness, LockDecision, LockSnapshot, RequiredRead, UnreadFence,
+        closing::owner_at, events, holder,
     },
     error::Error,
     facts,
@@ -75,12 +75,12 @@ async fn reconcile_lock(
     }
     for _ in 0..MAX_ATTEMPTS {
         let mut observed = facts::lock::gather(shard, Arc::clone(&lock), freshness).await?;
-        let mut decided = decide(shard, key, &observed);
+        let mut decision = decide(shard, key, &observed);
         // Perform each read that the decision requires, and decide again.
-        while let Some(needs) = decided.decision.needs {
+        while let Some(needs) = decision.needs {
             match needs {
                 RequiredRead::FreshReads => {
-                    if decided.decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
+                    if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
                         // Start the fence reads early: minting needs them, and they are the slowest.
                         facts::fences::start_reads(shard, key, &observed.boundaries);
                     }
@@ -100,12 +100,11 @@ async fn reconcile_lock(
                     facts::boundaries::read_boundaries(shard, &mut observed).await?;
                 }
             }
-            decided = decide(shard, key, &observed);
+            decision = decide(shard, key, &observed);
         }
-        match apply(shard, key, &mut observed, &mut decided).await {
+        match apply(shard, key, &mut observed, &mut decision).await {
             Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
             Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
-                let decision = decided.decision;
                 shard.measure_grant(&recorded, decision.grant.began.is_some(), started);
                 if activate(shard, &recorded, &observed, &decision) {
                     lock = recorded;
@@ -127,17 +126,17 @@ async fn reconcile_lock(
     Err(Error::Conflict(format!("FencedLock {key}")))
 }
 
-fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> ExtendedDecision {
-    let mut decided = crate::decide::decide(
+fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecision {
+    let mut decision = crate::decide::decide(
         observed,
         shard.caches.leases.has_lapsed(key, Instant::now()),
         facts::lease::last_renewal(shard, observed),
     );
-    decided.additions.status.deletion_policy = deletion_policy(shard, key, &decided.decision.status);
-    let (status, additions) = (&decided.decision.status, &mut decided.additions.status);
+    decision.additions.status.deletion_policy = deletion_policy(shard, key, &decision.status);
+    let (status, additions) = (&decision.status, &mut decision.additions.status);
     additions.problems = facts::problems::of_lock(shard, key, observed, status);
     additions.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
-    decided
+    decision
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
@@ -166,12 +165,12 @@ async fn apply(
     shard: &Shard,
     key: &ObjectKey,
     observed: &mut LockSnapshot,
-    decided: &mut ExtendedDecision,
+    decision: &mut LockDecision,
 ) -> Result<ApplyOutcome, Error> {
-    if awaits_fence_for_same_holder(observed, &decided.decision) {
+    if awaits_fence_for_same_holder(observed, decision) {
         return Ok(ApplyOutcome::AwaitingFence);
     }
-    if let Some(to) = &decided.decision.reserve {
+    if let Some(to) = &decision.reserve {
         let read = observed.reservation.as_ref().ok().and_then(Option::as_ref);
         match shard.writers.reservations.raise(key, read, to).await? {
             Ok(written) => {
@@ -184,11 +183,11 @@ async fn apply(
             Err(why) => {
                 tracing::warn!(object = %key, %why, "could not reserve an epoch");
                 observed.reservation = Err(why);
-                *decided = decide(shard, key, observed);
+                *decision = decide(shard, key, observed);
             }
         }
     }
-    let ExtendedDecision { decision, additions } = &*decided;
+    let additions = &decision.additions;
     let before = observed.lock.status.clone().unwrap_or_default();
     // The deadline alone is written only if it is later, so that replicas do not overwrite each other.
     let valid_until = additions.status.valid_until.as_ref().map(|time| time.0);

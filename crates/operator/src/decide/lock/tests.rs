@@ -22,7 +22,7 @@ mod service_account;
 
 /// The operator's decision while the Lease is being renewed.
 fn decision_for(observed: &LockSnapshot) -> LockDecision {
-    decide(observed, false, None).decision
+    decide(observed, false, None)
 }
 
 fn at(second: i64) -> Timestamp {

@@ -76,7 +76,7 @@ impl RestartingPod {
         let snapshot = &mut self.0;
         (snapshot.now, snapshot.lease) = (at(acquired.into()), lease(&Self::process(started), acquired));
         snapshot.pod = pod("x", started.into());
-        let decision = decide(snapshot, false, Some(at(last_renewal))).decision;
+        let decision = decide(snapshot, false, Some(at(last_renewal)));
         *snapshot = recorded(snapshot.clone(), &decision);
         owner_at(snapshot, &decision.status, &snapshot.boundaries[0])
             .is_some_and(|owner| owner.holder.is_some())

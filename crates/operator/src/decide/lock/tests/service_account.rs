@@ -130,7 +130,12 @@ fn each_limit_needs_an_acceptance_and_weak_settings_give_no_contract() {
         assert_eq!(row(&evaluate(&spec)).1, reason::LIMIT_NOT_ACCEPTED, "{limit}");
         spec["riskAcceptance"] =
             json!({"covers": [limit], "acceptedBy": "x", "reason": "y", "expires": at(60).to_string()});
-        let accepted = evaluate(&spec).status;
+        let LockDecision { status: accepted, additions, .. } = evaluate(&spec);
+        assert_eq!(
+            additions.status.valid_until,
+            Some(Time(at(60))),
+            "{limit}: valid as long as the acceptance"
+        );
         assert_eq!(
             (accepted.verdict, accepted.boundaries[0].contract),
             (Some(Verdict::RiskAccepted), contract),
