@@ -36,6 +36,14 @@ pub enum ParseProblem {
     OverLimit(String),
 }
 
+impl ParseProblem {
+    /// Describes the problem.
+    pub fn message(&self) -> &str {
+        let (Self::Unreadable(message) | Self::Duplicate(message) | Self::OverLimit(message)) = self;
+        message
+    }
+}
+
 #[derive(Deserialize)]
 struct Items {
     items: Vec<Spanned<Value>>,

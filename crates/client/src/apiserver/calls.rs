@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use fencedlock_core::util::text::error_chain;
 use kube::{Api, api::ListParams, core::Status, runtime::watcher};
 use serde::de::DeserializeOwned;
 
@@ -45,7 +46,7 @@ pub async fn list_all<K: Clone + DeserializeOwned + Debug>(
 pub fn error_message(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
-        error => error.to_string(),
+        error => error_chain(error),
     }
 }
 
@@ -88,6 +89,16 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn a_failed_connection_is_reported_with_its_cause() {
+        #[derive(Debug, thiserror::Error)]
+        #[error("client error (Connect)")]
+        struct Connect(#[source] std::io::Error);
+
+        let error = kube::Error::Service(Box::new(Connect(std::io::ErrorKind::ConnectionRefused.into())));
+        assert_eq!(error_message(&error), "ServiceError: client error (Connect): connection refused");
+    }
 
     /// The messages use kube-apiserver's exact wording.
     #[test]

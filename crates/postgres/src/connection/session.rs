@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use fencedlock_core::util::text::error_chain;
 use fencedlock_rules::SetupFault;
 use fencedlock_store::StoreError;
 use parking_lot::Mutex;
@@ -242,18 +243,4 @@ pub(crate) fn is_transient(error: &StoreError) -> bool {
     let is_transient_class =
         |code: &str| ["08", "40", "53", "57", "55P03"].iter().any(|class| code.starts_with(class));
     !matches!(error, StoreError::Refused(_)) || error.code().is_some_and(is_transient_class)
-}
-
-/// Formats an error with its sources.
-pub(super) fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(inner) = cause {
-        let cause_text = inner.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        cause = inner.source();
-    }
-    text
 }

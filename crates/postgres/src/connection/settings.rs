@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::TlsMode;
+use fencedlock_core::{api::TlsMode, util::text::error_chain};
 use fencedlock_rules::SetupFault;
 use fencedlock_store::{
     Connector, ExamineError, StoreError,
@@ -17,9 +17,10 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    session::{Session, error_chain, sql_error},
+    session::{Session, sql_error},
     tls::{Verification, tls_connector},
-    url::{self, ConnectionUrl},
+    url,
+    url::ConnectionUrl,
 };
 
 const DEFAULT_PORT: u16 = 5432;

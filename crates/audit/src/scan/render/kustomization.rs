@@ -6,14 +6,8 @@ use std::path::{Path, PathBuf};
 use fencedlock_core::util::text::without_password;
 use serde_json::Value;
 
-use super::{
-    rendered::documents,
-    repository::{Repository, join},
-};
-use crate::{
-    manifests,
-    manifests::{KUSTOMIZATION_FILES, Parsed},
-};
+use super::repository::{Repository, join, parse_strictly};
+use crate::manifests::KUSTOMIZATION_FILES;
 
 /// The maximum number of references that are followed from one kustomization.
 const MAX_REFERENCES: usize = 20_000;
@@ -213,17 +207,4 @@ impl Walk<'_> {
 fn is_inline(entry: &str) -> bool {
     let first = entry.split_whitespace().next().unwrap_or_default();
     (entry.trim().contains('\n') || entry.starts_with('{')) && !first.contains("://")
-}
-
-/// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
-fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
-    let text = text.trim_start_matches('\u{feff}');
-    let parsed =
-        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
-    parsed
-        .map(|parsed| match parsed {
-            Parsed::Object(_, value) => Ok(value),
-            Parsed::Problem(line, _) => Err(format!("is invalid at line {line}")),
-        })
-        .collect()
 }

@@ -10,7 +10,11 @@ use std::{
 use fencedlock_core::util::yaml;
 use serde_json::Value;
 
-use crate::{manifests, manifests::limits};
+use super::rendered::documents;
+use crate::{
+    manifests,
+    manifests::{Parsed, limits},
+};
 
 /// The canonical roots of the audited directories: each one's Git work tree or, without one, the current
 /// directory if it contains it, or else the directory itself.
@@ -58,10 +62,31 @@ impl Repository {
 
     /// Reads a file of the repository that holds one YAML mapping.
     pub(super) fn read_mapping(&self, path: &Path) -> Result<Value, String> {
-        yaml::parse_value(&self.read(path)?)
-            .filter(Value::is_object)
-            .ok_or_else(|| "is not a YAML mapping".to_owned())
+        parse_mapping(&self.read(path)?)
     }
+}
+
+fn parse_mapping(text: &str) -> Result<Value, String> {
+    match yaml::parse_value(text) {
+        Some(value) if value.is_object() => Ok(value),
+        // Only the strict parser says what is wrong.
+        _ => Err(parse_strictly(text).err().unwrap_or_else(|| "is not a YAML mapping".to_owned())),
+    }
+}
+
+/// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
+pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
+    let text = text.trim_start_matches('\u{feff}');
+    let parsed =
+        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
+    parsed
+        .map(|parsed| match parsed {
+            Parsed::Object(_, value) => Ok(value),
+            Parsed::Problem(line, problem) => {
+                Err(format!("is invalid at line {line}: {}", problem.message()))
+            }
+        })
+        .collect()
 }
 
 /// Reads a file within the limit for a document.
@@ -90,4 +115,18 @@ pub(super) fn join(directory: &Path, reference: &str) -> PathBuf {
         short.push(".");
     }
     if short.canonicalize().ok() == joined.canonicalize().ok() { short } else { joined }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_file_is_reported_with_its_line_and_cause() {
+        let duplicate = parse_strictly("name: a\nname: b\n").unwrap_err();
+        assert!(duplicate.starts_with("is invalid at line 2: ") && duplicate.contains("name"), "{duplicate}");
+        let unclosed = parse_mapping("name: a\nversion: [1\n").unwrap_err();
+        assert!(unclosed.starts_with("is invalid at line "), "{unclosed}");
+        assert_eq!(parse_mapping("text"), Err("is not a YAML mapping".to_owned()));
+    }
 }
