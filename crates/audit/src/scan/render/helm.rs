@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::{
     chart::{Chart, ChartCopy, copy_failed},
-    rendered::{RenderContext, Rendered, directory_name, documents},
+    documents::documents,
+    rendered::{RenderContext, Rendered, directory_name},
     repository::read_text,
     tool::Tool,
 };

@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 use fencedlock_core::util::text::without_password;
 use serde_json::Value;
 
-use super::repository::{Repository, join, parse_strictly};
+use super::{
+    documents::parse_strictly,
+    repository::{Repository, join},
+};
 use crate::manifests::KUSTOMIZATION_FILES;
 
 /// The maximum number of references that are followed from one kustomization.

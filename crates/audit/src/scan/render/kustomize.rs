@@ -8,9 +8,10 @@ use fencedlock_core::util::text::and_more;
 use serde_json::Value;
 
 use super::{
+    documents::documents,
     helm::merge,
     kustomization::{Kustomization, Resource},
-    rendered::{RenderContext, Rendered, directory_name, documents},
+    rendered::{RenderContext, Rendered, directory_name},
 };
 use crate::{
     assess::{read::AuditItem, survey::UnreadKind},

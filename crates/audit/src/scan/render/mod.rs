@@ -4,6 +4,7 @@
 //! before `tool` runs it. `helm` and `kustomize` attribute the output to its source files.
 
 mod chart;
+mod documents;
 mod helm;
 mod jobs;
 mod kustomization;

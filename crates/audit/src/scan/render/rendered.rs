@@ -29,22 +29,6 @@ pub(crate) struct RenderContext<'a> {
     pub(super) kustomize: Result<Tool, &'static str>,
 }
 
-/// Splits a tool's output or a manifest file into documents, each with its first line.
-pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
-    let mut documents = Vec::new();
-    let (mut start, mut first_line, mut at) = (0, 1, 0);
-    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
-        if line.strip_prefix("---").is_some_and(|rest| rest.trim().is_empty() || rest.trim().starts_with('#'))
-        {
-            documents.push((first_line, &text[start..at]));
-            (start, first_line) = (at + line.len(), number + 1);
-        }
-        at += line.len();
-    }
-    documents.push((first_line, &text[start..]));
-    documents
-}
-
 /// The name of a directory in findings.
 pub(super) fn directory_name(directory: &Path) -> Arc<str> {
     let name = manifests::display_name(directory);

@@ -10,11 +10,8 @@ use std::{
 use fencedlock_core::util::yaml;
 use serde_json::Value;
 
-use super::rendered::documents;
-use crate::{
-    manifests,
-    manifests::{Parsed, limits},
-};
+use super::documents::parse_strictly;
+use crate::{manifests, manifests::limits};
 
 /// The canonical roots of the audited directories: each one's Git work tree or, without one, the current
 /// directory if it contains it, or else the directory itself.
@@ -72,21 +69,6 @@ fn parse_mapping(text: &str) -> Result<Value, String> {
         // Only the strict parser says what is wrong.
         _ => Err(parse_strictly(text).err().unwrap_or_else(|| "is not a YAML mapping".to_owned())),
     }
-}
-
-/// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
-pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
-    let text = text.trim_start_matches('\u{feff}');
-    let parsed =
-        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
-    parsed
-        .map(|parsed| match parsed {
-            Parsed::Object(_, value) => Ok(value),
-            Parsed::Problem(line, problem) => {
-                Err(format!("is invalid at line {line}: {}", problem.message()))
-            }
-        })
-        .collect()
 }
 
 /// Reads a file within the limit for a document.

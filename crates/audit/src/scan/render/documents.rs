@@ -1,0 +1,36 @@
+//! Splits YAML text into its documents.
+
+use serde_json::Value;
+
+use crate::{manifests, manifests::Parsed};
+
+/// Splits a tool's output or a manifest file into documents, each with its first line.
+pub(super) fn documents(text: &str) -> Vec<(u32, &str)> {
+    let mut documents = Vec::new();
+    let (mut start, mut first_line, mut at) = (0, 1, 0);
+    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+        if line.strip_prefix("---").is_some_and(|rest| rest.trim().is_empty() || rest.trim().starts_with('#'))
+        {
+            documents.push((first_line, &text[start..at]));
+            (start, first_line) = (at + line.len(), number + 1);
+        }
+        at += line.len();
+    }
+    documents.push((first_line, &text[start..]));
+    documents
+}
+
+/// Parses all documents of a file. A duplicate key is an error, because kustomize might use the other value.
+pub(super) fn parse_strictly(text: &str) -> Result<Vec<Value>, String> {
+    let text = text.trim_start_matches('\u{feff}');
+    let parsed =
+        documents(text).into_iter().flat_map(|(line, document)| manifests::parse(document.as_bytes(), line));
+    parsed
+        .map(|parsed| match parsed {
+            Parsed::Object(_, value) => Ok(value),
+            Parsed::Problem(line, problem) => {
+                Err(format!("is invalid at line {line}: {}", problem.message()))
+            }
+        })
+        .collect()
+}
