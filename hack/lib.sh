@@ -87,10 +87,10 @@ oldest_kubernetes() { sed -nE 's/^kubeVersion: ">=([0-9]+\.[0-9]+).*/\1/p' "$rep
 
 # Says which checks test-cluster has left out, if build-tools.sh chose a Kubernetes that is too old for them.
 report_older_kubernetes() {
-  local version
-  [ -z "${MIN_KUBERNETES:-}" ] && version=$("$repository/.cache/tools/bin/kube-apiserver" --version 2> /dev/null) || return 0
-  if [[ $version =~ v1\.([0-9]+) ]] && ((BASH_REMATCH[1] < 36)); then
-    printf '\ntest-cluster ran on %s, without the checks of the policy fencedlock-carry, which needs 1.36.\n' "$version"
+  local server_version
+  [ -z "${MIN_KUBERNETES:-}" ] && server_version=$("$repository/.cache/tools/bin/kube-apiserver" --version 2> /dev/null) || return 0
+  if [[ $server_version =~ v1\.([0-9]+) ]] && ((BASH_REMATCH[1] < 36)); then
+    printf '\ntest-cluster ran on %s, without the checks of the policy fencedlock-carry, which needs 1.36.\n' "$server_version"
     echo 'To run them: make test-all, or make test-cluster MIN_KUBERNETES=newest'
   fi
 }
