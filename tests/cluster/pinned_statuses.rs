@@ -194,7 +194,7 @@ async fn cases() -> Vec<Case> {
         case("unsupported", with(&[unsupported])),
         case("unreachable", timeout()),
         observing("observing", with(&[unprobed])),
-        observing("observing-unlisted", with(&[unprobed, unlisted, bypass, limit])),
+        observing("observing-unlisted", with(&[unprobed, bypass, unlisted, limit])),
         then("then-unfinished", with(&[limit, not_durable]), with(&[unfinished])),
         then("then-unreachable", with(&[]), timeout()),
         then("then-rejected", with(&[]), rejected()),
