@@ -22,19 +22,20 @@
 
 pub use fencedlock_core::api::{
     BoundaryAdditions, BoundarySpecAdditions, BoundaryStatus, BoundaryStatusAdditions, BoundaryType,
-    BoundaryVerdict, ClaimKind, ConditionalUpdate, Connection, ConnectionSpec, ConnectionTls, Contract,
-    Coordinator, Coverage, DRILL_ANNOTATION, DeletionPolicy, Drill, DrillProbe, DurationError, EpochSource,
-    ExemptFunction, ExemptRole, ExemptUser, ExternalBoundary, ExternalCoordinator, Fence, Fenced, FencedLock,
-    FencedLockSpec, FencedLockStatus, Fix, GROUP, GuardMode, HarmlessWrite, HasAdditions, IdempotencyKey,
-    Identity, InFlight, KeyFences, KubernetesBoundary, KubernetesTarget, LeaseCoordinator, Ledger, Limit,
-    LimitName, LockAdditions, LockClass, LockRef, LockStatusAdditions, MAX_BOUNDARIES, MySqlBoundary,
-    NameList, OPERATOR_ELECTION_LABEL, Observed, ObservedWriter, OwnerGrant, OwnerStatus, OwnerTerm,
-    Parameters, PostgresAdditions, PostgresBoundary, PostgresTable, ProbeOutcome, ProbeResult, Problem,
-    Proof, ProofSchedule, Reacquire, RedisBoundary, RedisSentinel, Refuse, RefusedWrites, Replay,
-    ReplicationStatus, RequestExemption, RequiredRecovery, RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION,
-    SecretKeyRef, ServiceAccountBoundary, SharedTable, ShortDuration, Standby, StandbyState,
-    SubjectExemption, TlsMode, TokenKind, UnlistedWriters, VERSION, Verdict, WriteBoundary,
-    WriteBoundarySpec, WriteBoundaryStatus, WriteException, WritesPerEpoch, named_lock,
+    BoundaryVerdict, CheckedTransactions, ClaimKind, ConditionalUpdate, Connection, ConnectionSpec,
+    ConnectionTls, Contract, Coordinator, Coverage, DRILL_ANNOTATION, DeletionPolicy, Drill, DrillProbe,
+    DurationError, EpochSource, ExemptFunction, ExemptRole, ExemptUser, ExternalBoundary,
+    ExternalCoordinator, Fence, Fenced, FencedLock, FencedLockSpec, FencedLockStatus, Fix, GROUP, GuardMode,
+    HarmlessWrite, HasAdditions, IdempotencyKey, Identity, InFlight, KeyFences, KubernetesBoundary,
+    KubernetesTarget, LeaseCoordinator, Ledger, Limit, LimitName, LockAdditions, LockClass, LockRef,
+    LockStatusAdditions, MAX_BOUNDARIES, MySqlBoundary, NameList, OPERATOR_ELECTION_LABEL, Observed,
+    ObservedWriter, OwnerGrant, OwnerStatus, OwnerTerm, Parameters, PostgresAdditions, PostgresBoundary,
+    PostgresTable, ProbeOutcome, ProbeResult, Problem, Proof, ProofSchedule, Reacquire, RedisBoundary,
+    RedisSentinel, Refuse, RefusedWrites, Replay, ReplicationStatus, RequestExemption, RequiredRecovery,
+    RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef, ServiceAccountBoundary, SharedTable,
+    ShortDuration, Standby, StandbyState, SubjectExemption, TlsMode, TokenKind, UnlistedWriters, VERSION,
+    Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, WriteException, WritesPerEpoch,
+    named_lock,
 };
 
 /// ```no_run

@@ -128,13 +128,22 @@ pub struct PostgresAdditions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub exempt_members_of: Vec<String>,
+    /// Workers check their own transactions, so the boundary needs no tables and the guard no triggers.
+    /// Requires a lock with `epochs: Database`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<CheckedTransactions>,
 }
 
 impl PostgresAdditions {
     const fn is_empty(&self) -> bool {
-        self.exempt_members_of.is_empty()
+        self.exempt_members_of.is_empty() && self.transactions.is_none()
     }
 }
+
+/// The settings of checked transactions. There are none yet, so write `{}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct CheckedTransactions {}
 
 /// What happens to a guard when its boundary or its lock is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

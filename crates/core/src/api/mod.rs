@@ -31,8 +31,8 @@ pub mod subject;
 mod write_boundary;
 
 pub use additions::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy, HasAdditions,
-    LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
+    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, CheckedTransactions, DeletionPolicy,
+    HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
 };
 pub use boundary_status::{
     BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt, Observed,

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    additions::CheckedTransactions,
     duration::ShortDuration,
     postgres::{Connection, PostgresTable, SharedTable, SqlTables},
     redis::ExemptUser,
@@ -27,6 +28,10 @@ pub struct MySqlBoundary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub shared_tables: Vec<SharedTable>,
+    /// Workers check their own transactions, so the boundary needs no tables and the guard no triggers.
+    /// Requires a lock with `epochs: Database`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<CheckedTransactions>,
     /// The users that may write `sharedTables` without a claim: the web tier, migrations and the workers of
     /// other locks. A write that has a claim for this lock is always checked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -99,6 +99,11 @@ impl<'a> SqlTables<'a> {
         exclusive.chain(self.shared.iter().map(|table| (&*table.schema, &*table.name)))
     }
 
+    /// Whether the boundary lists a table. Only a boundary with `transactions` may list none.
+    pub const fn has_tables(self) -> bool {
+        !self.exclusive.is_empty() || !self.shared.is_empty()
+    }
+
     /// Whether the boundary declares this table, by name or by a wildcard.
     pub fn includes(self, schema: &str, name: &str) -> bool {
         let by_wildcard = |table: &SharedTable| {
