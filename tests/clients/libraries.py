@@ -44,6 +44,8 @@ class Language:
     locks: tuple[str, ...] = ("redis", "row")
     # True if SQL text is the driver's only way to begin and end a transaction. The library then rejects only the statements after its end.
     has_sql_transactions: bool = False
+    # True if the worker has the command `attach`.
+    can_attach: bool = False
     # False for a variant of another worker, such as one with a different driver: none of its integrations counts as the first.
     is_main: bool = True
     # True if it runs only with CLIENTS_ALL, as for another version of a framework.

@@ -1,6 +1,6 @@
 -- One user owns and writes everything, so the guard admits a write that has lost its claim. Each row records the claim that it arrived with.
 use shop;
-create table items (id int auto_increment primary key, run varchar(32), note text, claim text);
+create table items (id int auto_increment primary key, run varchar(32), note text, claim text, key (run));
 create trigger record_claim before insert on items for each row set new.claim = coalesce(convert(@fencedlock_claim using utf8mb4), '');
 
 create table counters (run varchar(32) primary key, n int);

@@ -1,5 +1,6 @@
 -- One role owns and writes everything, so the guard admits a write that has lost its claim. Each row records the claim that it arrived with.
 create table items (id serial primary key, run text, note text, claim text default coalesce(current_setting('fencedlock.claim', true), ''));
+create index on items (run);
 
 -- Its trigger writes to items during COMMIT.
 create table deferred (run text);

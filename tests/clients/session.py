@@ -70,6 +70,14 @@ class Session:
     def lost(self, *words: object) -> str:
         return self.expect("lost", *words)
 
+    def lost_in_transaction(self, *words: object) -> None:
+        """The refusal may already come when the transaction begins."""
+        outcome, value = self.attempt("begin")
+        assert outcome in ("ok", "lost"), value
+        if outcome == "ok":
+            self.lost(*words)
+            self.ok("rollback")
+
 
 class Run:
     """The key and the rows of one test."""

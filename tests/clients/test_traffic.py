@@ -1,0 +1,89 @@
+"""Former owners write while other holds and plain requests use the same pool. Sequential tests cannot show a claim that goes to the wrong statement."""
+
+import itertools
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+import pytest
+from libraries import ALL, languages
+from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
+from test_scenarios import Connect
+
+pytestmark = [pytest.mark.unreleased, pytest.mark.everywhere]
+FORMER_OWNERS = 2
+CASES = [
+    *(pytest.param(access, "direct", marks=[pytest.mark.on_mysql] if access in MYSQL_LANGUAGES else []) for access in (*LANGUAGES, *MYSQL_LANGUAGES)),
+    *(pytest.param(access, "pgbouncer", marks=pytest.mark.slow) for access in LANGUAGES),
+]
+
+
+@pytest.fixture
+def attach(connect: Connect, access: str, worker_port: Callable[[str], int]) -> Iterator[Callable[[], Session]]:
+    """Opens sessions that share one pool, if the worker can do that."""
+    if not languages()[WORKER_OF[access]].can_attach:
+        yield connect
+        return
+    connect()
+    with ExitStack() as stack:
+
+        def attach_session() -> Session:
+            session = stack.enter_context(closing(Session(worker_port(WORKER_OF[access]))))
+            session.ok("attach")
+            return session
+
+        yield attach_session
+
+
+def write_stale(session: Session, commands: list[tuple[str, ...]], count: int) -> None:
+    """Uses each way to write in turn, alternately with and without a transaction."""
+    ways = itertools.cycle(itertools.product(commands, [session.lost, session.lost_in_transaction]))
+    for command, refuse in itertools.islice(ways, count):
+        refuse(*command)
+
+
+def write_twice(session: Session, statement: str) -> None:
+    session.ok("exec", statement)
+    session.ok("begin")
+    session.ok("exec", statement)
+    session.ok("commit")
+
+
+@pytest.mark.parametrize(("access", "route"), CASES)
+def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Session], run: Run, access: str) -> None:
+    """A bystander's note is the claim that its row must arrive with."""
+    stale_writes = 1000 if ALL or access in MAIN + MYSQL_MAIN else 100
+    former_owners = [attach() for _ in range(FORMER_OWNERS)]
+    for session in former_owners:
+        session.ok("hold", "redis", REPORT, run.key)
+        run.expire()
+    run.take()
+
+    def own(session: Session, number: int) -> None:
+        write_twice(session, run.insert(session.ok("hold", "redis", REPORT, f"{run.key}-{number}")))
+        session.ok("end")
+
+    def request(session: Session, _number: int) -> None:
+        write_twice(session, run.insert(""))
+
+    done = threading.Event()
+
+    def repeat(work: Callable[[Session, int], None], session: Session, number: int) -> int:
+        for rounds in itertools.count(1):
+            work(session, number)
+            if done.is_set():
+                break
+        return rounds
+
+    bystanders = [(work, attach(), number) for number, work in enumerate([own, own, request, request])]
+    with ThreadPoolExecutor(FORMER_OWNERS + len(bystanders)) as threads:
+        traffic = [threads.submit(repeat, *bystander) for bystander in bystanders]
+        try:
+            for stale in [threads.submit(write_stale, session, run.writes(access), stale_writes // FORMER_OWNERS) for session in former_owners]:
+                stale.result()
+        finally:
+            done.set()
+    rows = run.rows()
+    assert [(note, claim) for note, claim in rows if note != claim] == []
+    assert len(rows) == 2 * sum(rounds.result() for rounds in traffic)
