@@ -19,6 +19,7 @@
     reason = "the model's numbers are small; a panic is a bug of the model and fails the check"
 )]
 
+mod checked;
 mod enrolment;
 mod handover;
 mod opening;
