@@ -1,4 +1,7 @@
-"""The Python library in an application's own tests, and with drivers that it does not support. Each program in programs/python runs in a new process."""
+"""The Python library in an application's own tests, with each form of lock, and with drivers that it does not support.
+
+Each program in programs/python runs in a new process.
+"""
 
 import os
 import sys
@@ -8,13 +11,24 @@ import pytest
 import servers
 from languages.python import drivers
 from libraries import Libraries
-from servers import Postgres
+from servers import MySql, Postgres
 
 pytestmark = pytest.mark.unreleased
 
 
+def run_program(program: str, libraries: Libraries, **settings: object) -> None:
+    inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
+    environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers('current')}"} | {name: str(value) for name, value in settings.items()}
+    servers.run(sys.executable, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
+
+
 @pytest.mark.parametrize("program", ["django_tests", "other_drivers"])
 def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None:
-    inherited = {name: value for name, value in os.environ.items() if name != "FENCEDLOCK_FENCING"}
-    environment = {"PYTHONPATH": f"{libraries.python_path}:{drivers('current')}", "DATABASE_PORT": str(postgres.port)}
-    servers.run(sys.executable, Path(__file__).parent / f"programs/python/{program}.py", env=inherited | environment, timeout=servers.TIMEOUT)
+    run_program(program, libraries, DATABASE_PORT=postgres.port)
+
+
+@pytest.mark.on_mysql
+@pytest.mark.usefixtures("database")
+@pytest.mark.parametrize("program", ["lock_forms", "late_writes", "explicit_check", "no_harm"])
+def test_program_with_a_guard(program: str, libraries: Libraries, postgres: Postgres, mysql: MySql, redis_ports: list[int]) -> None:
+    run_program(program, libraries, DATABASE_PORT=postgres.port, DATABASE="scenarios", MYSQL_PORT=mysql.port, REDIS_PORT=redis_ports[0])

@@ -7,7 +7,9 @@ Get a `Fences` from the module `django`, `sqlalchemy`, `psycopg`, `psycopg2`, `a
 """
 
 from ._claims import claim, propagate
-from ._errors import FencingError, LostOwnership, NotAcquired, StaleSnapshot
-from ._fences import Fences, Hold, Lock, OrderedLock
+from ._errors import FencingError, LostOwnership, NotAcquired, NothingChecked, StaleSnapshot
+from ._fences import Fences
+from ._hold import Hold
+from ._locks import Lock, OrderedLock
 
-__all__ = ["Fences", "FencingError", "Hold", "Lock", "LostOwnership", "NotAcquired", "OrderedLock", "StaleSnapshot", "claim", "propagate"]
+__all__ = ["Fences", "FencingError", "Hold", "Lock", "LostOwnership", "NotAcquired", "NothingChecked", "OrderedLock", "StaleSnapshot", "claim", "propagate"]

@@ -1,7 +1,9 @@
 """The claims of the current thread or task."""
 
+import asyncio
 import functools
 import os
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -25,20 +27,39 @@ class Scope:
     lock_and_key: tuple[str, str] | None = None
     owner: object = None
     ended: bool = False
+    # True once a statement has carried the claim.
+    has_statement: bool = False
     # Set by `fencedlock.testing`.
     is_lost: bool = False
 
 
 scopes: ContextVar[tuple[Scope, ...]] = ContextVar("fencedlock", default=())
+# The scopes of all threads and tasks that have not ended.
+_running: set[Scope] = set()
+
+
+def owner() -> object:
+    """The current task or thread. A forked child has its parent's context and thread object, so the process is part of it."""
+    try:
+        return os.getpid(), asyncio.current_task() or threading.current_thread()
+    except RuntimeError:
+        return os.getpid(), threading.current_thread()
+
+
+def held(lock_and_key: tuple[str, str]) -> Scope | None:
+    """The outermost hold of a key that the current task or thread has entered itself."""
+    return next((scope for scope in scopes.get() if scope.lock_and_key == lock_and_key and scope.owner == owner()), None)
 
 
 def enter(scope: Scope) -> None:
+    _running.add(scope)
     scopes.set((*scopes.get(), scope))
 
 
 def leave(scope: Scope) -> None:
     # The owner is dropped because a failed task refers to its connections, which would keep their records of this scope alive.
     scope.ended, scope.owner = True, None
+    _running.discard(scope)
     scopes.set(tuple(other for other in scopes.get() if other is not scope))
 
 
@@ -54,6 +75,28 @@ def active() -> list[Scope]:
 def current() -> str:
     """One claim per line. A hold with fencing off has none."""
     return "\n".join(filter(None, dict.fromkeys([_PROCESS_CLAIM, *(scope.claim for scope in active())])))
+
+
+def carry(*others: Scope) -> str:
+    """The claims for a statement: the current ones, and those of `others`."""
+    for scope in (*active(), *others):
+        scope.has_statement = True
+    return union(current(), *(scope.claim for scope in others))
+
+
+def still_held(claims: str) -> str:
+    """Those of a transaction's claims whose holds have not ended."""
+    running = {line for scope in _running.copy() for line in scope.claim.split("\n")} if claims else set()
+    return "\n".join(line for line in claims.split("\n") if line in running)
+
+
+@contextmanager
+def using(replacement: tuple[Scope, ...]) -> Iterator[None]:
+    token = scopes.set(replacement)
+    try:
+        yield
+    finally:
+        scopes.reset(token)
 
 
 def union(*texts: str) -> str:
@@ -81,10 +124,7 @@ def propagate(function: Callable[P, T]) -> Callable[P, T]:
 
     @functools.wraps(function)
     def with_claims(*args: P.args, **kwargs: P.kwargs) -> T:
-        token = scopes.set(captured)
-        try:
+        with using(captured):
             return function(*args, **kwargs)
-        finally:
-            scopes.reset(token)
 
     return with_claims

@@ -18,3 +18,7 @@ class StaleSnapshot(LostOwnership):
 
 class NotAcquired(FencingError):
     """The application's lock was not acquired, so no work has begun."""
+
+
+class NothingChecked(FencingError):
+    """No statement was checked in a hold with `require_check`. Whatever it has written was not fenced."""

@@ -16,7 +16,8 @@ _last_claims: WeakKeyDictionary[Any, str] = WeakKeyDictionary()
 class Plan:
     """What to run around a statement, in the same transaction.
 
-    The statement carries the claims of its own holds. Afterwards the transaction has all claims that it has used, for deferred triggers and a late flush.
+    The statement carries the claims of its own holds, and of the transaction's holds that have not ended, whichever context sends it.
+    Afterwards the transaction has all claims that it has used, for deferred triggers and a late flush.
     """
 
     connection: Any
@@ -36,24 +37,34 @@ class Plan:
 
         The claim is repeated each time, because a rollback to a savepoint can undo it.
         """
-        claims = _last_claims[self.connection] = _claims.union(self.claims, earlier)
-        if self.is_setting or claims == self.claims:
+        own = _claims.union(self.claims, _claims.still_held(earlier))
+        claims = _last_claims[self.connection] = _claims.union(own, earlier)
+        if self.is_setting or claims == own:
             return _sql.set_claim(claims), None
-        return _sql.set_claim(self.claims), _sql.set_claim(claims)
+        return _sql.set_claim(own), _sql.set_claim(claims)
 
 
 def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
     """Runs before each statement. Returns None if that is to be sent unchanged."""
     _losses.refuse_write(statement)
     _transactions.use(connection, is_in_transaction)
-    claims = _claims.union(_claims.current())
-    if not claims or not _sql.needs_claim(text := statement()):
+    begun_in = _transactions.begun_in(connection)
+    if not (_claims.current() or begun_in) or not _sql.needs_claim(text := statement()):
         return None
+    claims = _claims.carry(*begun_in)
     if _last_claims.get(connection, claims) == claims or not is_in_transaction(connection):
         return Plan(connection, claims)
     # READ_CLAIM takes a snapshot, which SET TRANSACTION and LOCK must precede.
     rest = _sql.after_setting(text)
     return Plan(connection, claims, _sql.READ_CLAIM if rest is None else _sql.SHOW_CLAIM, is_setting=rest == "")
+
+
+def after_begin(connection: Any) -> str | None:  # noqa: ANN401
+    """For a driver that shows its BEGIN: the statement that gives the new transaction the current claims."""
+    if not (claims := _claims.carry()):
+        return None
+    _last_claims[connection] = claims
+    return _sql.set_claim(claims)
 
 
 @functools.cache

@@ -32,6 +32,7 @@ NOT_OWNER = "FL002"
 FENCE_MOVED = "FL004"
 NO_GUARD = ("3F000", "42883")
 
+MYSQL_CLEAR_CLAIM = "set @fencedlock_claim = null"
 MYSQL_CALLS = {
     TICKET: "call fencedlock.ticket(%s)",
     TAKE_KEY: "call fencedlock.take_key(%s, %s, %s)",
@@ -87,6 +88,10 @@ def set_claim(claims: str) -> str:
     return f"set local fencedlock.claim = E'{escaped}'"
 
 
+def mysql_literal(claims: str) -> str:
+    return f"x'{claims.encode().hex()}'" if claims else "null"
+
+
 def _end_of_quote(sql: str, opening: re.Match[str]) -> int | None:
     """The position after a literal, quoted name or comment. None if it has no certain end."""
     if opening[0] == "/*":
@@ -140,10 +145,18 @@ def sqlstate(error: BaseException | None) -> str | None:
             # MariaDB's snapshot isolation: the fence has moved since the transaction began.
             case (1020, str(message)) if _MYSQL_FENCES.search(message):
                 return NOT_OWNER
+        match error.args if type(error).__module__.startswith("pg8000") else ():
+            case ({"C": str(code)},):
+                return code
         if isinstance(code := getattr(error, "sqlstate", None) or getattr(error, "pgcode", None), str):
             return code
         error = error.__cause__
     return None
+
+
+def is_outside_transaction(error: BaseException) -> bool:
+    """For the error of SAVEPOINT or RELEASE. The states are PostgreSQL's, and those that MySQL's drivers give for a missing savepoint."""
+    return sqlstate(error) in ("25P01", "3B001", NO_GUARD[0], "42000")
 
 
 def lost_ownership(refusal: BaseException, context: str = "") -> LostOwnership:

@@ -1,4 +1,4 @@
-"""Finds out whether a hold leaves a transaction open.
+"""Which holds a transaction belongs to, and whether a hold leaves one open.
 
 Most drivers do not report a commit. So a connection's transaction counts as the hold's until someone outside the hold uses the connection.
 """
@@ -12,6 +12,27 @@ from . import _claims
 C = TypeVar("C")
 
 _last_uses: WeakKeyDictionary[Any, tuple[tuple[_claims.Scope, ...], Callable[[Any], bool]]] = WeakKeyDictionary()
+# The holds in which a framework has begun a connection's transaction, before the driver has seen a statement of it.
+_begun_in: WeakKeyDictionary[Any, tuple[_claims.Scope, ...]] = WeakKeyDictionary()
+# Integrations add functions that learn of the end of each hold, in its context.
+end_listeners: list[Callable[[_claims.Scope], None]] = []
+
+
+def begin(connection: object, scopes: tuple[_claims.Scope, ...]) -> None:
+    """The connection's statements carry these claims from any context, until their holds end or this is called again."""
+    if scopes:
+        _begun_in[connection] = scopes
+    else:
+        _begun_in.pop(connection, None)
+
+
+def begun_in(connection: object) -> list[_claims.Scope]:
+    return [scope for scope in _begun_in.get(connection, ()) if scope.claim and not scope.ended]
+
+
+def end_hold(scope: _claims.Scope) -> None:
+    for listener in end_listeners:
+        listener(scope)
 
 
 def use(connection: C, is_in_transaction: Callable[[C], bool]) -> None:

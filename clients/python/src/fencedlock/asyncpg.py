@@ -7,6 +7,7 @@
 # The driver has no type annotations, and the overrides pass their arguments on unchanged.
 # ruff: noqa: ANN401
 
+import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
@@ -21,6 +22,8 @@ from ._fences import Fences
 from ._setting import Fencing
 
 __all__ = ["Connection", "fences", "install"]
+
+_Connect = Callable[[], AbstractAsyncContextManager[Any]]
 
 # The driver's transaction API sends these through `execute`. They drop no claim, because the next statement sets it again.
 _TRANSACTION_API = re.compile(r"(BEGIN[A-Z ]*|COMMIT|ROLLBACK);?")
@@ -131,15 +134,24 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
 
     executemany, fetch, fetchmany, fetchrow, fetchval = map(_method, ("executemany", "fetch", "fetchmany", "fetchrow", "fetchval"))
     copy_from_query = _method("copy_from_query")
+    copy_from_table = _method("copy_from_table", "select")
     copy_to_table = _method("copy_to_table", "copy")
     copy_records_to_table = _method("copy_records_to_table", "copy")
 
     async def execute(self, query: str, *args: Any, **kwargs: Any) -> Any:
         if _TRANSACTION_API.fullmatch(query):
+            if query.startswith("BEGIN") and not self.is_in_transaction() and (claim := _postgres.after_begin(self)):
+                await super().execute(f"{query.rstrip(';')}; {claim}", *args, **kwargs)
+                return "BEGIN"
             with _sql.refusals():
                 return await super().execute(query, *args, **kwargs)
         async with _claimed(self, query):
             return await super().execute(query, *args, **kwargs)
+
+    async def reset(self, **kwargs: Any) -> None:
+        # A pool calls this in the context of the connection's last user.
+        with _claims.using(()):
+            await super().reset(**kwargs)
 
     async def prepare(self, query: str, **kwargs: Any) -> Any:
         if _claims.current():
@@ -161,12 +173,42 @@ def install(connection: Any) -> None:
     connection.__class__ = _postgres.combine(Connection, existing)
 
 
-def fences(connect: Callable[[], AbstractAsyncContextManager[Any]], *, fencing: Fencing | None = None) -> Fences:
-    """`connect` lends an idle, fenced connection, as a pool's `acquire` method does. `fencing` applies unless FENCEDLOCK_FENCING is set."""
+def _without_waiting(connect: _Connect) -> _Connect:
+    """If `connect` is a pool's method, the result opens a connection like the pool's whenever that is exhausted. The pool has no public API for this."""
+    pool: Any = getattr(connect, "__self__", None)
+    if not isinstance(pool, asyncpg.Pool):
+        return connect
+    limit = asyncio.Semaphore(pool.get_max_size())
+
+    @asynccontextmanager
+    async def lend() -> AsyncIterator[Any]:
+        # A pool that is not open raises its own error.
+        if pool.is_closing() or pool._queue is None or not pool._queue.empty():
+            async with connect() as connection:
+                yield connection
+            return
+        async with limit:
+            connection = await pool._get_new_connection()
+            try:
+                if pool._setup:
+                    await pool._setup(connection)
+                yield connection
+            finally:
+                connection.terminate()
+
+    return lend
+
+
+def fences(connect: _Connect, *, fencing: Fencing | None = None) -> Fences:
+    """`connect` is a pool's `acquire` method, or another function that lends an idle, fenced connection without waiting for a pool.
+
+    `fencing` applies unless FENCEDLOCK_FENCING is set.
+    """
+    lend = _without_waiting(connect)
 
     async def query(statement: str, parameters: Sequence[object]) -> object:
         numbered = statement % tuple(f"${index + 1}" for index in range(len(parameters)))
-        async with connect() as connection:
+        async with lend() as connection:
             # A pool lends a proxy, which forwards attributes but has a class of its own.
             if not hasattr(connection, "_sends_claims"):
                 raise FencingError("this connection would write without the claim: set its connection_class to fencedlock.asyncpg.Connection")

@@ -14,7 +14,7 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.backends.signals import connection_created
 
-from . import _setting, _sql, _transactions, _unfenced, mysql
+from . import _claims, _setting, _sql, _transactions, _unfenced, mysql
 from ._errors import FencingError, LostOwnership
 from ._fences import Fences, Query
 
@@ -55,6 +55,7 @@ def _check_unfenced(execute: Callable[..., object], sql: str, params: object, ma
 def _install(connection: BaseDatabaseWrapper, **_: object) -> None:
     if connection.connection is None:
         return
+    vars(connection)["on_commit"] = functools.partial(_on_commit, connection)
     if connection.vendor not in _DRIVERS or _problem(connection):
         if _check_unfenced not in connection.execute_wrappers:
             # At the start, because an open `execute_wrapper` block removes the last one.
@@ -84,6 +85,11 @@ def _commit(connection: BaseDatabaseWrapper) -> None:
         raise
 
 
+def _on_commit(connection: BaseDatabaseWrapper, func: Callable[[], object], *args: Any, **kwargs: Any) -> None:  # noqa: ANN401
+    """A callback keeps the claims under which it was registered, because the commit may come after the hold."""
+    type(connection).on_commit(connection, _claims.propagate(func) if callable(func) and _claims.current() else func, *args, **kwargs)
+
+
 def fences(using: str = DEFAULT_DB_ALIAS) -> Fences:
     """The fences of a database in `settings.DATABASES`. In an asynchronous view, hold the lock inside `sync_to_async`."""
 
@@ -92,12 +98,27 @@ def fences(using: str = DEFAULT_DB_ALIAS) -> Fences:
         if not apps.is_installed(Config.name):
             raise FencingError('writes would not carry the claim: add "fencedlock.django.Config" to INSTALLED_APPS')
         current = connections[using]
-        # A take has to commit, so inside atomic() it needs a second connection.
-        with nullcontext(current) if current.get_autocommit() else closing(current.copy()) as database, database.wrap_database_errors:
+        with current.wrap_database_errors, _idle_connection(current) as connection:
+            yield connection
+
+    return Fences(_queries(connections[using], connect), lambda: getattr(settings, _setting.NAME, None), is_mysql=connections[using].vendor == "mysql")
+
+
+@contextmanager
+def _idle_connection(current: BaseDatabaseWrapper) -> Iterator[Any]:
+    """A take has to commit, so inside atomic() it needs a second connection. It never waits for Django's pool."""
+    pool = getattr(current, "pool", None) if current.settings_dict["OPTIONS"].get("pool") else None
+    if pool is not None and (current.connection is None or not current.autocommit):
+        from . import _psycopg_pool, psycopg
+
+        pool.open()
+        with _psycopg_pool.lend(pool.connection) as connection:
+            psycopg.install(connection)
+            yield connection
+    else:
+        with nullcontext(current) if current.get_autocommit() else closing(current.copy()) as database:
             database.ensure_connection()
             yield database.connection
-
-    return Fences(_queries(connections[using], connect), lambda: getattr(settings, _setting.NAME, None))
 
 
 def _queries(connection: BaseDatabaseWrapper, connect: Callable[[], AbstractContextManager[Any]]) -> Query:

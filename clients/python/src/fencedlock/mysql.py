@@ -9,6 +9,7 @@
 
 import functools
 import re
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import Any, TypeVar
@@ -44,8 +45,9 @@ class _Session:
     """
 
     def __init__(self, connection: Any) -> None:
-        self._connection = connection
-        self._query, self._commit, self._rollback, self._autocommit = connection.query, connection.commit, connection.rollback, connection.autocommit
+        # A reference cycle would keep a connection open, with its transaction, after the application has dropped it.
+        self._reference = weakref.ref(connection)
+        self._query, self._commit, self._rollback, self._autocommit = (_method(connection, name) for name in ("query", "commit", "rollback", "autocommit"))
         self._may_have_claim = False
         self._is_calling = False
         # These describe the open transaction.
@@ -60,16 +62,24 @@ class _Session:
         # A refusal can arrive after the statement's first result.
         for name in ("next_result", "store_result", "discard_result"):
             if hasattr(connection, name):
-                setattr(connection, name, functools.partial(self._checked, getattr(connection, name)))
+                setattr(connection, name, functools.partial(self._checked, _method(connection, name)))
 
-    def query(self, statement: str | bytes, *args: Any, **kwargs: Any) -> Any:
+    @property
+    def _connection(self) -> Any:
+        return self._reference()
+
+    def query(self, *args: Any, **kwargs: Any) -> Any:
+        # The drivers have different names for the first parameter.
+        return self._run(*(args or [kwargs.pop("sql" if "sql" in kwargs else "query")]), **kwargs)
+
+    def _run(self, statement: str | bytes, *args: Any, **kwargs: Any) -> Any:
         if self._is_calling:
             return self._query(statement, *args, **kwargs)
         _losses.refuse_write(lambda: statement if isinstance(statement, str) else statement.decode("latin-1"))
         control = _TRANSACTION_CONTROL.match(statement if isinstance(statement, str) else statement[:100].decode("latin-1"))
         if not (control and control["rollback"]):
             _raise_if_aborted(self._refusal)
-        claims = _claims.current() or self._claims
+        claims = self._claims_of_statement()
         if self._is_in_transaction():
             self._has_run, self._claims = True, _claims.union(self._claims, claims)
         _transactions.use(self, lambda session: session._has_run)
@@ -83,12 +93,21 @@ class _Session:
         if control:
             self._forget_transaction()
             self._has_begun, self._has_only_begun = bool(control["begin"]), _matches(_PLAIN_BEGIN, statement)
+            self._claims = _claims.current() if self._has_begun else ""
         return result
+
+    def _claims_of_statement(self) -> str:
+        """In a hold, they are its own and those of the transaction's holds that have not ended. Elsewhere they are all of the transaction's."""
+        own = _claims.carry(*_transactions.begun_in(self._connection))
+        if own == self._claims:
+            return own
+        return _claims.union(own, _claims.still_held(self._claims) if _claims.current() else self._claims)
 
     def begin(self) -> None:
         _raise_if_aborted(self._refusal)
         self._end(lambda: self._query("begin"))
         self._has_begun = self._has_only_begun = True
+        self._claims = _claims.carry()
 
     def commit(self) -> None:
         refusal = self._refusal
@@ -98,7 +117,8 @@ class _Session:
     def rollback(self) -> None:
         self._end(self._rollback)
 
-    def autocommit(self, value: bool) -> None:
+    def autocommit(self, *args: Any, **kwargs: Any) -> None:
+        (value,) = (*args, *kwargs.values())
         if not value or self._connection.get_autocommit():
             self._autocommit(value)
             return
@@ -133,7 +153,7 @@ class _Session:
 
     def _send(self, claims: str) -> None:
         """Sets the claims. Marks them as fresh once in each transaction, if it cannot have a snapshot yet."""
-        value = f"x'{claims.encode().hex()}'" if claims else "null"
+        value = _sql.mysql_literal(claims)
         statement = f"set @fencedlock_claim = {value}"
         if claims and claims != self._marked_claims:
             self._marked_claims = claims if self._is_in_transaction() else ""
@@ -173,6 +193,12 @@ class _Session:
             raise _sql.lost_ownership(error) from error
 
 
+def _method(connection: Any, name: str) -> Any:
+    """The connection's present method, without a strong reference to the connection."""
+    function, reference = getattr(type(connection), name), weakref.ref(connection)
+    return vars(connection).get(name) or (lambda *args, **kwargs: function(reference(), *args, **kwargs))
+
+
 def _matches(pattern: re.Pattern[str], statement: str | bytes) -> bool:
     return bool(pattern.fullmatch(statement if isinstance(statement, str) else statement.decode("latin-1")))
 
@@ -207,8 +233,8 @@ def _queries(connect: Callable[[], AbstractContextManager[Any]]) -> Query:
 
 
 def fences(connect: Callable[[], AbstractContextManager[Any]], *, fencing: Fencing | None = None) -> Fences:
-    """`connect` lends an idle, fenced connection. A new connection will do, because `with` closes it.
+    """`connect` lends an idle, fenced connection without waiting for a pool. A new connection will do, because `with` closes it.
 
     `fencing` applies unless FENCEDLOCK_FENCING is set.
     """
-    return Fences(_queries(connect), lambda: fencing)
+    return Fences(_queries(connect), lambda: fencing, is_mysql=True)

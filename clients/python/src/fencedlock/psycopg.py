@@ -19,7 +19,7 @@ from psycopg.pq import TransactionStatus
 from psycopg.rows import Row, tuple_row
 from psycopg.sql import Composable
 
-from . import _postgres, _sql
+from . import _postgres, _psycopg_pool, _sql
 from ._errors import FencingError
 from ._fences import Fences, Query
 from ._setting import Fencing
@@ -181,14 +181,17 @@ def _query(connection: psycopg.Connection[Any], statement: str, parameters: Sequ
 
 def _queries(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]]) -> Query:
     def query(statement: str, parameters: Sequence[object]) -> object:
-        with connect() as connection:
+        with _psycopg_pool.lend(connect) as connection:
             return _query(connection, statement, parameters)
 
     return query
 
 
 def fences(connect: Callable[[], AbstractContextManager[psycopg.Connection[Any]]], *, fencing: Fencing | None = None) -> Fences:
-    """`connect` lends an idle, fenced connection, as a pool's `connection` method does. `fencing` applies unless FENCEDLOCK_FENCING is set."""
+    """`connect` is a pool's `connection` method, or another function that lends an idle, fenced connection without waiting for a pool.
+
+    `fencing` applies unless FENCEDLOCK_FENCING is set.
+    """
     return Fences(_queries(connect), lambda: fencing)
 
 
@@ -196,7 +199,7 @@ def async_fences(connect: Callable[[], AbstractAsyncContextManager[psycopg.Async
     """`fences` for `async with`."""
 
     async def query(statement: str, parameters: Sequence[object]) -> object:
-        async with connect() as connection:
+        async with _psycopg_pool.lend_async(connect) as connection:
             _check(connection)
             async with connection.transaction(), psycopg.AsyncCursor(connection, row_factory=tuple_row) as cursor:
                 await cursor.execute(_sql.READ_COMMITTED, prepare=False)

@@ -19,7 +19,7 @@ import psycopg2
 from psycopg2 import extensions
 from psycopg2.sql import Composable
 
-from . import _postgres, _sql
+from . import _claims, _postgres, _sql
 from ._errors import FencingError
 from ._fences import Fences, Query
 from ._setting import Fencing
@@ -52,7 +52,7 @@ def _claimed(connection: Any, query: object) -> Iterator[None]:
 
     with _thread_locks.setdefault(connection, threading.RLock()), _sql.refusals():
         plan = _postgres.plan(connection, text, _is_in_transaction)
-        status = connection.get_transaction_status()
+        status = _status(connection)
         # A failed transaction accepts only a rollback.
         if not plan or status == extensions.TRANSACTION_STATUS_INERROR:
             yield
@@ -113,11 +113,23 @@ class _Cursor(extensions.cursor):  # type: ignore[misc]
             return super().copy_expert(sql, *args, **kwargs)
 
 
+class _CursorFunction:
+    """A `cursor_factory` that is no class cannot be extended, so its cursors work only outside holds."""
+
+    def __init__(self, function: Any) -> None:
+        self._function = function
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        if _claims.current():
+            raise FencingError(f"fencedlock needs a class as the cursor_factory of psycopg2, not {self._function!r}")
+        return self._function(*args, **kwargs)
+
+
 def _fenced(cursor_factory: object) -> Any:
     existing = cursor_factory or extensions.cursor
-    if not isinstance(existing, type):
-        raise FencingError(f"fencedlock needs a class as the cursor_factory of psycopg2, not {existing!r}")
-    return _postgres.combine(_Cursor, existing)
+    if isinstance(existing, _CursorFunction):
+        return existing
+    return _postgres.combine(_Cursor, existing) if isinstance(existing, type) else _CursorFunction(existing)
 
 
 class Connection(extensions.connection):  # type: ignore[misc]
@@ -157,5 +169,5 @@ def _queries(connect: Callable[[], AbstractContextManager[Any]]) -> Query:
 
 
 def fences(connect: Callable[[], AbstractContextManager[Any]], *, fencing: Fencing | None = None) -> Fences:
-    """`connect` lends an idle, fenced connection. `fencing` applies unless FENCEDLOCK_FENCING is set."""
+    """`connect` lends an idle, fenced connection without waiting for a pool. `fencing` applies unless FENCEDLOCK_FENCING is set."""
     return Fences(_queries(connect), lambda: fencing)

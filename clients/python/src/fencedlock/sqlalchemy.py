@@ -1,28 +1,23 @@
 """SQLAlchemy with psycopg 3, psycopg2, asyncpg, mysqlclient or PyMySQL. With fencing off, also SQLite and other databases."""
 
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.exc import DisconnectionError
-from sqlalchemy.orm import Session
 from sqlalchemy.pool import ConnectionPoolEntry
 
-from . import _sql, _transactions, _unfenced, mysql
+from . import _sql, _sqlalchemy_sessions, _transactions, _unfenced, mysql
 from ._fences import Fences
 from ._setting import Fencing
+from ._sqlalchemy_pool import SecondPool
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncEngine
 
 __all__ = ["fences"]
 
-
-@event.listens_for(Session, "after_attach")
-def _use_session(session: Session, _instance: object) -> None:
-    """A session may send nothing for a new object until it commits."""
-    _transactions.use(session, Session.in_transaction)
+_DRIVERS = ("psycopg", "psycopg2", "asyncpg", "mysqldb", "pymysql")
 
 
 def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None) -> Fences:
@@ -32,9 +27,13 @@ def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None) ->
     """
     driver = engine.dialect.driver
     core = engine if isinstance(engine, Engine) else engine.sync_engine
+    if driver not in _DRIVERS or (driver == "asyncpg" and isinstance(engine, Engine)):
+        return _unsupported(core, fencing)
+    _sqlalchemy_sessions.install(core)
+    takes = SecondPool(core)
     if driver in ("mysqldb", "pymysql"):
         _on("checkout", core, mysql.install)
-        return mysql.fences(lambda: _connect(core), fencing=fencing)
+        return mysql.fences(takes.connect, fencing=fencing)
     # A refusal at COMMIT passes no cursor, and may come after the hold.
     event.listen(core, "handle_error", lambda context: _sql.raise_if_refused(context.original_exception))
     if driver == "psycopg":
@@ -42,25 +41,23 @@ def fences(engine: "Engine | AsyncEngine", *, fencing: Fencing | None = None) ->
 
         _on("checkout", core, psycopg.install)
         if isinstance(engine, Engine):
-            return psycopg.fences(lambda: _connect(core), fencing=fencing)
-        return psycopg.async_fences(lambda: _connect_async(engine), fencing=fencing)
+            return psycopg.fences(takes.connect, fencing=fencing)
+        return psycopg.async_fences(takes.connect_async, fencing=fencing)
     if driver == "psycopg2":
         from . import psycopg2
 
         _on("checkout", core, psycopg2.install)
-        return psycopg2.fences(lambda: _connect(core), fencing=fencing)
-    if driver == "asyncpg" and not isinstance(engine, Engine):
-        from . import asyncpg
+        return psycopg2.fences(takes.connect, fencing=fencing)
+    from . import asyncpg
 
-        def replace_if_unfenced(connection: object) -> None:
-            # The driver makes isinstance true for every connection.
-            if not issubclass(type(connection), asyncpg.Connection):
-                raise DisconnectionError("the statements that this connection has prepared would carry no claim")
+    def replace_if_unfenced(connection: object) -> None:
+        # The driver makes isinstance true for every connection.
+        if not issubclass(type(connection), asyncpg.Connection):
+            raise DisconnectionError("the statements that this connection has prepared would carry no claim")
 
-        _on("connect", core, asyncpg.install, insert=True)
-        _on("checkout", core, replace_if_unfenced)
-        return asyncpg.fences(lambda: _connect_async(engine), fencing=fencing)
-    return _unsupported(core, fencing)
+    _on("connect", core, asyncpg.install, insert=True)
+    _on("checkout", core, replace_if_unfenced)
+    return asyncpg.fences(takes.connect_async, fencing=fencing)
 
 
 def _unsupported(engine: Engine, fencing: Fencing | None) -> Fences:
@@ -81,15 +78,3 @@ def _on(name: str, engine: Engine, action: Callable[[Any], object], insert: bool
         action(entry.driver_connection)
 
     event.listen(engine, name, listener, insert=insert)
-
-
-@contextmanager
-def _connect(engine: Engine) -> Iterator[Any]:
-    with engine.connect() as connection:
-        yield connection.connection.driver_connection
-
-
-@asynccontextmanager
-async def _connect_async(engine: "AsyncEngine") -> AsyncIterator[Any]:
-    async with engine.connect() as connection:
-        yield (await connection.get_raw_connection()).driver_connection

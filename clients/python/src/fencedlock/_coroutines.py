@@ -1,0 +1,23 @@
+"""The protocol is written once, as coroutines. With a synchronous lock and database they never suspend, so they run without an event loop."""
+
+from collections.abc import Awaitable, Coroutine
+from typing import Any, TypeVar
+
+from ._errors import FencingError
+
+T = TypeVar("T")
+
+
+async def resolve(value: T | Awaitable[T]) -> T:
+    return await value if isinstance(value, Awaitable) else value
+
+
+def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine that must not suspend."""
+    try:
+        coroutine.send(None)
+    except StopIteration as finished:
+        result: T = finished.value
+        return result
+    coroutine.close()
+    raise FencingError("the database or the lock is asynchronous: use `async with`, `aextend`, `acheck` and `arun`")

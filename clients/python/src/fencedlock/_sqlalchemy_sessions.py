@@ -1,0 +1,92 @@
+"""Keeps the claims of SQLAlchemy's transactions and unflushed changes, which the driver sees only later, and possibly from another context."""
+
+from contextlib import ExitStack
+from contextvars import ContextVar
+from weakref import WeakKeyDictionary, WeakSet, ref
+
+from sqlalchemy import Connection, Dialect, Engine, event
+from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
+
+from . import _claims, _transactions
+
+_Scopes = tuple[_claims.Scope, ...]
+
+# Each fenced engine shares its dialect only with the engines of its `execution_options`.
+_fenced: WeakSet[Dialect] = WeakSet()
+# The holds in which a session's transaction began, and those in which it got the changes that it has not flushed yet.
+_begun_in: WeakKeyDictionary[Session, _Scopes] = WeakKeyDictionary()
+_changed_in: WeakKeyDictionary[Session, _Scopes] = WeakKeyDictionary()
+_flushes: WeakKeyDictionary[SessionTransaction, ExitStack] = WeakKeyDictionary()
+# The transactions that began in this context, each with the hash of its task or thread. A pool's thread serves many contexts, and a child task inherits one.
+_open: ContextVar[tuple[tuple[int, ref[SessionTransaction]], ...]] = ContextVar("fencedlock.transactions", default=())
+
+
+def install(engine: Engine) -> None:
+    _fenced.add(engine.dialect)
+    event.listen(engine, "begin", lambda connection: _begin(connection, _claims.scopes.get()))
+    event.listen(engine, "checkin", lambda connection, entry: connection and _transactions.begin(entry.driver_connection, ()))
+
+
+def _begin(connection: Connection, scopes: _Scopes) -> None:
+    if connection.dialect in _fenced and not connection.invalidated:
+        _transactions.begin(connection.connection.driver_connection, scopes)
+
+
+def _own_transactions() -> list[SessionTransaction]:
+    own = (reference() for owner, reference in _open.get() if owner == hash(_claims.owner()))
+    return [transaction for transaction in own if transaction and transaction.is_active]
+
+
+def _has_changes(session: Session) -> bool:
+    return bool(session.new or session.dirty or session.deleted)
+
+
+def _keep(session: Session, *scopes: _claims.Scope) -> None:
+    if fenced := [scope for scope in scopes if scope.claim]:
+        _changed_in[session] = tuple(dict.fromkeys((*_changed_in.get(session, ()), *fenced)))
+
+
+@event.listens_for(Session, "after_attach")
+def _after_attach(session: Session, _instance: object) -> None:
+    """A session may send nothing for a new object until it commits."""
+    _transactions.use(session, Session.in_transaction)
+    _keep(session, *_claims.active())
+
+
+def _after_hold(scope: _claims.Scope) -> None:
+    """No event reports a changed attribute or a deletion."""
+    for transaction in _own_transactions() if scope.claim else ():
+        if _has_changes(transaction.session):
+            _keep(transaction.session, scope)
+        else:
+            _changed_in.pop(transaction.session, None)
+
+
+_transactions.end_listeners.append(_after_hold)
+
+
+@event.listens_for(Session, "after_transaction_create")
+def _after_transaction_create(session: Session, transaction: SessionTransaction) -> None:
+    if transaction.parent is None:
+        _open.set(tuple((hash(_claims.owner()), ref(own)) for own in (*_own_transactions(), transaction)))
+        _begun_in[session] = _claims.scopes.get()
+    # Each flush runs in a subtransaction, which ends before the flush returns.
+    elif transaction.origin is SessionTransactionOrigin.SUBTRANSACTION and (scopes := _changed_in.get(session)):
+        _flushes[transaction] = stack = ExitStack()
+        stack.enter_context(_claims.using((*_claims.scopes.get(), *scopes)))
+
+
+@event.listens_for(Session, "after_begin")
+def _after_begin(session: Session, _transaction: SessionTransaction, connection: Connection) -> None:
+    if scopes := _begun_in.get(session):
+        _begin(connection, (*scopes, *_claims.scopes.get()))
+
+
+@event.listens_for(Session, "after_transaction_end")
+def _after_transaction_end(session: Session, transaction: SessionTransaction) -> None:
+    if stack := _flushes.pop(transaction, None):
+        stack.close()
+    if transaction.parent is None:
+        _begun_in.pop(session, None)
+    if session in _changed_in and (transaction.parent is None or not _has_changes(session)):
+        del _changed_in[session]

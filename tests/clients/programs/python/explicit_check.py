@@ -1,0 +1,87 @@
+"""`check` with connections that the library does not see."""
+
+import unittest
+from contextlib import closing, nullcontext
+
+import asyncpg
+import fencedlock.psycopg
+import pg8000.dbapi
+from fencedlock import FencingError, LostOwnership
+from fencedlock.testing import lose_ownership
+from guarded import DATABASE, LOCK, PORT, URL, Guarded, on_another_thread
+
+
+class Check(Guarded):
+    def setUp(self) -> None:
+        super().setUp()
+        database = self.connect() if self.is_mysql else pg8000.dbapi.connect("shop", "127.0.0.1", DATABASE, PORT, "shop")
+        self.database = self.enterContext(closing(database))
+        self.execute = self.database.cursor().execute
+
+    def test_only_the_owner_writes_and_no_claim_stays(self) -> None:
+        with self.hold(require_check=True) as hold:
+            self.assertEqual(on_another_thread(lambda: hold.check(self.execute, lambda: (self.execute(self.insert("owner")), "result")[1])), "result")
+            self.database.commit()
+            self.take()
+            self.assertRaises(LostOwnership, hold.check, self.execute, lambda: self.execute(self.insert("stale")))
+            self.database.rollback()
+        self.execute(self.insert("web"))
+        self.database.commit()
+        self.assertEqual(self.rows(), [("owner", hold.claim), ("web", "")])
+
+    def test_the_stale_write_lands_without_it(self) -> None:
+        """The defect twin."""
+        with self.assertLogs("fencedlock") as log, self.hold():
+            self.take()
+            self.execute(self.insert("stale"))
+            self.database.commit()
+        self.assertEqual((self.rows(), len(log.output)), ([("stale", "")], 1))
+
+    def test_autocommit_mode_is_rejected(self) -> None:
+        with self.assertRaisesRegex(FencingError, "needs an open transaction"), self.hold() as hold:
+            hold.check(self.plain.cursor().execute, lambda: self.query(self.insert("unchecked")))
+        self.assertEqual(self.rows(), [])
+
+    def test_a_simulated_loss_is_raised(self) -> None:
+        with lose_ownership(LOCK), self.assertRaises(LostOwnership), self.hold() as hold:
+            hold.check(self.execute, self.fail)
+
+
+class CheckOnMySql(Check):
+    is_mysql = True
+    # The warning is logged once per process.
+    test_the_stale_write_lands_without_it = None
+
+    def test_a_refusal_undoes_the_earlier_writes(self) -> None:
+        with self.hold() as hold:
+            self.take()
+            self.execute(f"insert into unguarded (run) values ('{self.key}')")
+            self.assertRaises(LostOwnership, hold.check, self.execute, lambda: self.execute(self.insert("stale")))
+            self.database.commit()
+        self.assertEqual(self.query(f"select 1 from unguarded where run = '{self.key}'"), [])
+
+    def test_triggers_need_the_work(self) -> None:
+        with self.assertRaisesRegex(FencingError, "second argument"), self.hold() as hold:
+            hold.check(self.execute)
+
+
+class WithoutWork(Guarded, unittest.IsolatedAsyncioTestCase):
+    async def test_the_rest_of_the_transaction_is_checked(self) -> None:
+        database = await asyncpg.connect(URL)
+        self.addAsyncCleanup(database.close)
+        with self.assertRaises(LostOwnership):
+            async with self.hold() as hold:
+                for note in ["owner", "stale"]:
+                    async with database.transaction():
+                        await hold.acheck(database.execute)
+                        await database.execute(self.insert(note))
+                    self.take()
+        self.assertEqual(self.rows(), [("owner", hold.claim)])
+
+    def test_fencing_off_sends_nothing(self) -> None:
+        fences = fencedlock.psycopg.fences(lambda: self.connect(cursor_factory=fencedlock.psycopg.Cursor), fencing="off")
+        with fences.hold("test/none", "", nullcontext()) as hold:
+            self.assertEqual(hold.check(self.fail, lambda: "result"), "result")
+
+
+unittest.main()
