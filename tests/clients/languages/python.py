@@ -21,4 +21,4 @@ IN_5C6C9CB = ("psycopg", "psycopg-async", "django", "sqlalchemy", "sqlalchemy-as
 POSTGRES = (*IN_5C6C9CB, "sqlalchemy-psycopg2", "sqlalchemy-asyncpg", "asyncpg")
 MYSQL = ("pymysql", "django-mysqlclient", "sqlalchemy-mysqlclient", "sqlalchemy-pymysql")
 EMBEDDED = ("django-sqlite", "sqlalchemy-sqlite", "sqlalchemy-aiosqlite")
-LANGUAGE = Language(command, postgres=POSTGRES, mysql=MYSQL, embedded=EMBEDDED, in_5c6c9cb=IN_5C6C9CB + MYSQL, with_copy=POSTGRES)
+LANGUAGE = Language(command, postgres=POSTGRES, mysql=MYSQL, embedded=EMBEDDED, in_5c6c9cb=IN_5C6C9CB + MYSQL, with_copy=POSTGRES, can_attach=True)

@@ -10,6 +10,7 @@ LANGUAGE = Language(
     postgres=POSTGRES,
     embedded=("django-sqlite-oldest", "sqlalchemy-sqlite-oldest"),
     with_copy=POSTGRES,
+    can_attach=True,
     is_main=False,
     is_slow=True,
 )

@@ -7,6 +7,7 @@ The interpreter is one coroutine. For the synchronous integrations it never susp
 
 import asyncio
 import contextvars
+import copy
 import inspect
 import io
 import os
@@ -15,7 +16,7 @@ import sys
 import tempfile
 import uuid
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import CancelledError, ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, nullcontext, suppress
 from typing import Any
 
@@ -99,8 +100,8 @@ class Psycopg:
         if hasattr(cursor, "copy_from"):
             cursor.copy_from(io.StringIO("\t".join(row)), "items", columns=["run", "note"])
         else:
-            async with enter(cursor.copy("copy items (run, note) from stdin"), self.is_async) as copy:
-                await resolve(copy.write_row(row))
+            async with enter(cursor.copy("copy items (run, note) from stdin"), self.is_async) as rows:
+                await resolve(rows.write_row(row))
 
     def hold_unfenced(self) -> Any:
         return fencedlock.psycopg.fences(lambda: psycopg.connect(self.url)).hold("test/report", "", redis.Redis("127.0.0.1", REDIS_PORT).lock("unfenced"))
@@ -310,7 +311,11 @@ class Rollback(Exception):
 
 
 class Session:
+    # The session of the most recent `open`.
+    latest: "Session"
+
     def __init__(self, handler: socketserver.StreamRequestHandler, access: str, port: str, database: str, size: str, route: str) -> None:
+        self.arguments = access, port, database, size, route
         access = access.removesuffix("-oldest")
         self.handler, self.is_async, self.is_embedded = handler, "async" in access or "aiosqlite" in access, "sqlite" in access
         self.losses = ExitStack()
@@ -340,6 +345,11 @@ class Session:
 
     async def serve(self) -> None:
         await resolve(self.access.open())
+        Session.latest = self
+        if self.is_async:
+            self.loop = asyncio.get_running_loop()
+            # Each attached session waits for its commands on a thread.
+            self.loop.set_default_executor(ThreadPoolExecutor(16))
         if self.is_embedded:
             await self.execute(None, "create table items (run varchar(64), note varchar(64))")
         try:
@@ -351,6 +361,17 @@ class Session:
                 self.losses.close()
             await resolve(self.access.close())
             await resolve(self.redis.aclose() if self.is_async else self.redis.close())
+
+    def attach(self, handler: socketserver.StreamRequestHandler) -> None:
+        """Serves another session with this one's pool. An integration without a pool gets a connection of its own."""
+        if isinstance(self.access, PyMySql | DjangoMySql | DjangoPsycopg2):
+            drive(Session(handler, *self.arguments).serve())
+            return
+        other = copy.copy(self)
+        other.handler = handler
+        with suppress(EOFError, CancelledError):
+            commands = other.block(None, None, "")
+            asyncio.run_coroutine_threadsafe(commands, self.loop).result() if self.is_async else drive(commands)
 
     async def block(self, connection: Any, hold: Any, greeting: str) -> None:
         """Serves commands until one ends the innermost hold or transaction."""
@@ -489,7 +510,11 @@ class Session:
 
 class Handler(socketserver.StreamRequestHandler):
     def handle(self) -> None:
-        session = Session(self, *self.rfile.readline().decode().split()[1:])
+        command, *arguments = self.rfile.readline().decode().split()
+        if command == "attach":
+            Session.latest.attach(self)
+            return
+        session = Session(self, *arguments)
         (asyncio.run if session.is_async else drive)(session.serve())
 
 
