@@ -2,7 +2,7 @@
 # Makes .cache/clients: the clients of other languages that the tests run, at the versions of hack/clients/*. What is already made costs
 # milliseconds. hack/deps.sh provides the system packages.
 #
-# usage: hack/build-clients.sh [python|java|go|lock-services|redis|drivers|[java-]migrations|java8|spring-boot{3,4}|lint|site|libraries|{python,java,go,node}-library|node-{frameworks,extra}]…      default: python java lock-services redis
+# usage: hack/build-clients.sh [python|java|go|lock-services|redis|drivers|[java-]migrations|java8|spring-boot{3,4}|lint|site|libraries|{python,java,go,node}-library|node-{frameworks,extra,prisma}]…      default: python java lock-services redis
 # With CLIENTS_RELEASE=COMMIT, each library is built from that release's sources, and is named NAME-COMMIT.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -234,7 +234,7 @@ for name in "$@"; do
     go-library) provide "$name$release" "$go_library" build_go_library ;;
     node-library) provide "$name$release" "$node_library" build_node_library ;;
     node-frameworks) provide_npm "$name" tests/clients/workers/node ;;
-    node-extra) provide_npm "$name" tests/clients/workers/node/extra ;;
+    node-extra | node-prisma) provide_npm "$name" "tests/clients/workers/node/${name#node-}" ;;
     go) provide "$name" "$go_leader" build_go_leader ;;
     *) echo "clients: unknown client $name" >&2; exit 1 ;;
   esac

@@ -1,5 +1,6 @@
-"""What only the Node library needs: its asynchronous context, the query forms of node-postgres, and its type declarations."""
+"""What only the Node library needs: its asynchronous context, the query forms of node-postgres, the drivers that need `check`, and its type declarations."""
 
+import functools
 import os
 import shutil
 from pathlib import Path
@@ -7,9 +8,10 @@ from pathlib import Path
 import pytest
 from languages.node import application
 from libraries import packaged
-from servers import TIMEOUT, Postgres, run
+from servers import CLIENTS, TIMEOUT, Postgres, run
 
 pytestmark = pytest.mark.unreleased
+slow, on_mysql = pytest.mark.slow, pytest.mark.on_mysql
 
 
 @pytest.fixture
@@ -17,14 +19,51 @@ def installed(directory: Path) -> Path:
     return application(directory, "node-frameworks")
 
 
-@pytest.mark.usefixtures("database")
-def test_no_callback_queue_or_stream_loses_a_claim(installed: Path, postgres: Postgres) -> None:
+@functools.cache
+def with_prisma(directory: Path) -> Path:
+    installed = application(directory, "node-frameworks", "node-prisma")
+    # Generating a client needs no schema engine, but Prisma downloads one unless this names a file.
+    environment = os.environ | {"PRISMA_SCHEMA_ENGINE_BINARY": "/bin/false", "CHECKPOINT_DISABLE": "1"}
+    run(CLIENTS / "node-prisma/node_modules/.bin/prisma", "generate", cwd=installed, env=environment)
+    return installed
+
+
+def run_tests(file: str, installed: Path, **variables: str) -> None:
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("FENCEDLOCK_")}
-    environment = inherited | {"DATABASE_URL": postgres.url("scenarios")}
-    run("node", "--no-deprecation", "--test-reporter=spec", "traps.test.mjs", cwd=installed, env=environment, timeout=TIMEOUT)
+    run("node", "--no-deprecation", "--test-reporter=spec", file, cwd=installed, env=inherited | variables, timeout=TIMEOUT)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("database")
+def test_no_callback_queue_or_stream_loses_a_claim(installed: Path, postgres: Postgres, redis_ports: list[int]) -> None:
+    run_tests("traps.test.mjs", installed, DATABASE_URL=postgres.url("scenarios"), REDIS_PORT=str(redis_ports[0]))
+
+
+@pytest.mark.parametrize(
+    "stack",
+    [
+        "postgres.js",
+        *(pytest.param(stack, marks=slow) for stack in ["prisma", "prisma-instrumented-pool"]),
+        pytest.param("mysql2", marks=on_mysql),
+        *(pytest.param(f"mysql2-{framework}", marks=[on_mysql, slow]) for framework in ["knex", "sequelize", "typeorm"]),
+    ],
+)
+def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: Path, stack: str) -> None:
+    if stack.startswith("mysql2"):
+        url = f"mysql://shop@127.0.0.1:{request.getfixturevalue('mysql').port}/shop"
+    else:
+        url = request.getfixturevalue("postgres").url(request.getfixturevalue("database").info.dbname)
+    extra = ["node-extra"] if "typeorm" in stack else []
+    installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
+    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack)
+
+
+@slow
+@pytest.mark.usefixtures("database")
+def test_a_hold_that_relies_on_the_context_of_prisma_is_refused(directory: Path, postgres: Postgres) -> None:
+    run_tests("prisma.test.mjs", with_prisma(directory), DATABASE_URL=postgres.url("scenarios"))
+
+
+@slow
 def test_the_declarations_fit_the_frameworks(installed: Path) -> None:
     shutil.copy(installed / "types.mts", installed / "types.cts")
     tsc = packaged("node") / "node_modules/.bin/tsc"

@@ -10,7 +10,11 @@ export interface Scope {
   readonly lock?: { readonly name: string; readonly key: string };
   /** The connections whose current or last transaction has run a query under this hold. */
   readonly connections?: Set<{ readonly hasOpenTransaction: boolean }>;
+  /** True if its transactions are fenced by `check`, because its database's queries do not carry the claim by themselves. */
+  readonly needsCheck?: boolean;
   ended?: boolean;
+  /** True once a statement has carried the claim. */
+  wasChecked?: boolean;
   /** Set by the test helper. */
   lost?: boolean;
 }
@@ -29,9 +33,9 @@ export function scopes(): readonly Scope[] {
   return storage.getStore() ?? [];
 }
 
-/** One claim per line, or the empty string. */
-export function currentClaims(): string {
-  return [...new Set([PROCESS_CLAIM, ...scopes().map((scope) => scope.claim)])].filter(Boolean).join("\n");
+/** The claims of the process and of these scopes, each once. */
+export function claimsOf(active: readonly Scope[]): string[] {
+  return [...new Set([PROCESS_CLAIM, ...active.map((scope) => scope.claim)].flatMap((claims) => claims.split("\n")))].filter(Boolean);
 }
 
 /** Runs `work` with exactly these scopes, and unwraps a refusal from a framework's error. */

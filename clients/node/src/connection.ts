@@ -1,6 +1,6 @@
 // Sends the claim on one client. Start from Connection.enqueue.
 
-import type { Scope } from "./claims";
+import { claimsOf, type Scope } from "./claims";
 import type { Client, QueryConfig } from "./driver";
 import { translate } from "./errors";
 import { plan, setClaim } from "./sql";
@@ -31,6 +31,8 @@ export class Connection {
   private sawBegin = false;
   /** Every claim that the open transaction has used. */
   private readonly transactionClaims = new Set<string>();
+  /** Those with which it began. */
+  private initialClaims: readonly string[] = [];
   /** The server also answers ROLLBACK to a rollback to a savepoint, after which the transaction continues. */
   private mayRollBackToSavepoint = false;
   /** The holds that have used the current or last transaction. */
@@ -46,13 +48,13 @@ export class Connection {
   ) {
     client.connection?.on("readyForQuery", (message: { status: TransactionStatus }) => {
       this.status = message.status;
-      if (this.status === IDLE) this.transactionClaims.clear();
+      if (this.status === IDLE) this.forgetClaims();
       this.updateErrorListener();
     });
     client.connection?.on("commandComplete", ({ text }: { text: string }) => {
       this.sawBegin ||= text === "BEGIN" || text === "START TRANSACTION";
       // With AND CHAIN, the next transaction begins before the connection is idle.
-      if (text === "COMMIT" || (text === "ROLLBACK" && !this.mayRollBackToSavepoint)) this.transactionClaims.clear();
+      if (text === "COMMIT" || (text === "ROLLBACK" && !this.mayRollBackToSavepoint)) this.forgetClaims();
     });
     client.connection?.on("end", () => this.forgetHolds());
   }
@@ -68,6 +70,11 @@ export class Connection {
       scope.connections?.add(this);
       this.holds.add(scope);
     }
+  }
+
+  private forgetClaims(): void {
+    this.transactionClaims.clear();
+    this.initialClaims = [];
   }
 
   private forgetHolds(): void {
@@ -95,7 +102,7 @@ export class Connection {
     return text || this.client.connection?.parsedStatements[name ?? ""];
   }
 
-  enqueue(claims: string, request: Request): void {
+  enqueue(claims: readonly string[], request: Request): void {
     this.waiting++;
     this.updateErrorListener();
     this.drained = this.drained.then(async () => {
@@ -131,20 +138,21 @@ export class Connection {
     if (!this.client.readyForQuery || this.status === undefined) await this.execute("", timeout);
   }
 
-  private async run(claims: string, request: Request): Promise<void> {
+  private async run(claims: readonly string[], request: Request): Promise<void> {
     const timeout = request.config.query_timeout;
     const execute = (sql: string) => this.execute(sql, timeout);
     await this.refreshStatus(timeout);
     const text = this.textOf(request.config);
     this.mayRollBackToSavepoint = text === undefined || /\bto\b/i.test(text);
-    if (!claims) {
+    if (claims.length === 0) {
       // Outside a hold, a statement such as COMMIT carries every claim that its transaction has used.
-      if (this.status === OPEN && this.transactionClaims.size > 0) await execute(this.allClaimsStatement());
+      if (this.status === OPEN && this.transactionClaims.size > 0) await execute(this.claimStatement([], true));
       return request.send();
     }
 
     const { writes, ends } = text === undefined ? { writes: true, ends: false } : plan(text);
-    if (this.status === IDLE && writes) {
+    const wasIdle = this.status === IDLE;
+    if (wasIdle && writes) {
       await this.sendInOwnTransaction(claims, request, execute);
     } else {
       // The claim is repeated for each statement, because its hold may differ. A failed transaction accepts only a rollback.
@@ -154,20 +162,24 @@ export class Connection {
       await request.send();
     }
     // The claim must also cover later statements of this transaction that arrive without it.
-    if ((this.sawBegin || ends) && this.status === OPEN) await execute(this.claimStatement(claims));
+    if ((this.sawBegin || ends) && this.status === OPEN) {
+      if (wasIdle || this.transactionClaims.size === 0) this.initialClaims = claims;
+      await execute(this.claimStatement(claims));
+    }
   }
 
-  private claimStatement(claims: string, withEarlierClaims = false): string {
-    for (const claim of claims.split("\n")) this.transactionClaims.add(claim);
-    return withEarlierClaims ? this.allClaimsStatement() : setClaim(claims);
-  }
-
-  private allClaimsStatement(): string {
-    return setClaim([...this.transactionClaims].join("\n"));
+  /** A statement never replaces the claims with which its transaction began, or those of a running hold: its context may be another request's. */
+  private claimStatement(claims: readonly string[], withEndedHolds = false): string {
+    for (const claim of claims) this.transactionClaims.add(claim);
+    const holds = [...this.holds];
+    const kept = new Set([...this.initialClaims, ...claims, ...claimsOf(holds.filter((scope) => !scope.ended))]);
+    const sent = [...this.transactionClaims].filter((claim) => withEndedHolds || kept.has(claim));
+    for (const scope of holds) scope.wasChecked ||= sent.includes(scope.claim);
+    return setClaim(sent);
   }
 
   /** If the request itself runs BEGIN, the transaction becomes the caller's to end. */
-  private async sendInOwnTransaction(claims: string, request: Request, execute: (sql: string) => Promise<unknown>): Promise<void> {
+  private async sendInOwnTransaction(claims: readonly string[], request: Request, execute: (sql: string) => Promise<unknown>): Promise<void> {
     try {
       await execute(`begin; ${this.claimStatement(claims)}`).finally(() => (this.sawBegin = false));
       await request.send();

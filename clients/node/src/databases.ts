@@ -1,86 +1,67 @@
-// Runs the library's own statements on a connection from the application's pool.
+// Chooses how the library reaches the database that was given to `fences()`.
 
-import { detach } from "./claims";
-import type { Client } from "./driver";
+import type { DatabaseAccess } from "./access";
+import type { Client, MySqlConnection } from "./driver";
 import { FencingError } from "./errors";
 import { type Framework, frameworkOf } from "./frameworks";
-import { assertFencedAndIdle, install } from "./install";
+import { install } from "./install";
+import { Lender } from "./lender";
+import { mysqlAccess } from "./mysql";
+import type { Pool, PostgresJs } from "./pools";
+import { nodePostgresAccess, postgresJsAccess } from "./postgres";
 import { simulatedLoss } from "./simulation";
 
-/** A pg.Pool, a Knex or Sequelize instance, or a TypeORM DataSource. */
-export type Database = { readonly idleCount: number } | { transactionProvider: unknown } | { connectionManager: unknown } | { createQueryRunner: unknown };
+/** A pool of node-postgres or mysql2, an instance of postgres.js, Knex or Sequelize, a TypeORM DataSource, or a PrismaClient. */
+export type Database =
+  | { readonly idleCount: number }
+  | { getConnection: unknown }
+  | { unsafe: unknown; end: unknown }
+  | { transactionProvider: unknown }
+  | { connectionManager: unknown }
+  | { createQueryRunner: unknown }
+  | { $connect: unknown };
 
-/** Both methods return the value of an SQL expression as text, whichever type parsers the application has set. */
-export interface DatabaseAccess {
-  /** False for a database such as SQLite. */
-  readonly canHaveGuard: boolean;
-  value(expression: string, values: string[]): Promise<string>;
-  /** Commits a transaction of its own at READ COMMITTED. */
-  valueInTransaction(expression: string, values: string[]): Promise<string>;
-}
+/** All fences of one database share its limit of spare connections. */
+const accesses = new WeakMap<Database, DatabaseAccess>();
 
 /** It never throws: a database that cannot be fenced fails the hold. */
 export function accessOf(database: Database): DatabaseAccess {
   const framework = frameworkOf(database);
   if (framework === undefined) {
-    return unsupported(true, "fences() needs a pg.Pool, a Knex or Sequelize instance, or a TypeORM DataSource, and not a single client or a transaction");
+    return unsupported(
+      true,
+      "fences() needs a pg.Pool, a pool of mysql2, an instance of postgres.js, Knex or Sequelize, a TypeORM DataSource or a PrismaClient, " +
+        "and not a single client or a transaction. For Drizzle, pass db.$client",
+    );
   }
-  if (/^postgres(ql)?$/.test(framework.dialect)) {
-    install();
-    return postgres(framework);
+  if (!accesses.has(database)) accesses.set(database, create(framework));
+  return accesses.get(database)!;
+}
+
+function create(framework: Framework): DatabaseAccess {
+  const { driver, keepsContext } = framework;
+  const lender = <C>() => new Lender(framework.pool as () => Pool<C>);
+  if (keepsContext) install();
+  if (driver === "pg") return nodePostgresAccess(lender<Client>(), keepsContext);
+  if (driver === "postgres.js") return postgresJsAccess(lender<PostgresJs>());
+  if (driver === "mysql2") return mysqlAccess(lender<MySqlConnection>());
+  if (/postgres|mysql|maria|Prisma/.test(driver)) {
+    return unsupported(true, `the Node package can neither fence ${driver} nor check it for a guard: use node-postgres, postgres.js or mysql2`);
   }
-  if (/postgres|mysql|maria/.test(framework.dialect)) {
-    return unsupported(true, `the Node package can neither fence ${framework.dialect} nor check it for a guard: use PostgreSQL with node-postgres`);
-  }
-  framework.beforeStatement((sql) => {
+  framework.beforeStatement?.((sql) => {
     const loss = simulatedLoss(() => sql);
     if (loss) throw loss;
   });
-  const message = `${framework.dialect} cannot be fenced: use PostgreSQL, MySQL or MariaDB. For tests and development, set FENCEDLOCK_FENCING=off`;
-  return unsupported(false, `${message}. The Node package supports only PostgreSQL`);
+  return unsupported(false, `${driver} cannot be fenced: use PostgreSQL, MySQL or MariaDB. For tests and development, set FENCEDLOCK_FENCING=off`);
 }
 
 function unsupported(canHaveGuard: boolean, message: string): DatabaseAccess {
   const fail = () => Promise.reject(new FencingError(message));
-  return { canHaveGuard, value: fail, valueInTransaction: fail };
-}
-
-function postgres(framework: Framework): DatabaseAccess {
-  const withClient = (use: (client: Client) => Promise<string>) =>
-    detach(async () => {
-      const { client, release } = await framework.borrow();
-      // The query reports a broken connection. Without a listener, the event would also end the process.
-      const ignore = () => {};
-      client.on("error", ignore);
-      try {
-        return await use(client);
-      } finally {
-        client.off("error", ignore);
-        await release();
-      }
-    });
   return {
-    canHaveGuard: true,
-    value: (expression, values) => withClient((client) => select(client, expression, values)),
-    valueInTransaction: (expression, values) => withClient((client) => selectInTransaction(client, expression, values)),
+    needsCheck: false,
+    call: fail,
+    isMissingRoutine: () => false,
+    maySkipFence: canHaveGuard ? fail : () => Promise.resolve(true),
+    check: async (_run, claims, work) => (claims.length > 0 ? fail() : work?.()),
   };
-}
-
-async function select(client: Client, expression: string, values: string[]): Promise<string> {
-  const { rows } = (await client.query({ text: `select (${expression})::text`, values, rowMode: "array" })) as { rows: [[string]] };
-  return rows[0][0];
-}
-
-async function selectInTransaction(client: Client, expression: string, values: string[]): Promise<string> {
-  await assertFencedAndIdle(client);
-  try {
-    await client.query("begin isolation level read committed");
-    const value = await select(client, expression, values);
-    await client.query("commit");
-    return value;
-  } catch (error) {
-    // If the rollback fails too, no later user of the client may find itself in this transaction.
-    await (client.query("rollback") as Promise<unknown>).catch(() => void client.end(() => {}));
-    throw error;
-  }
 }

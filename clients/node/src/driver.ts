@@ -1,4 +1,4 @@
-// The parts of node-postgres that this package uses. They are declared here so that users need no @types/pg.
+// The parts of node-postgres and mysql2 that this package uses. They are declared here so that users need no @types/pg.
 
 import type { EventEmitter } from "node:events";
 
@@ -11,6 +11,8 @@ export interface QueryConfig {
   callback?: unknown;
   rows?: number;
   query_timeout?: number;
+  rowMode?: string;
+  types?: { getTypeParser?: unknown };
 }
 
 export interface Client extends EventEmitter {
@@ -44,4 +46,9 @@ export interface Cursor extends Submittable {
   connection: unknown;
   read(...args: unknown[]): unknown;
   close(callback?: (error?: unknown) => void): unknown;
+}
+
+/** A connection of mysql2, with the callback API. */
+export interface MySqlConnection {
+  query(options: object, callback: (error: Error | null, result: unknown) => void): unknown;
 }

@@ -2,6 +2,8 @@
 
 /** The SQLSTATE with which a guard refuses a former owner. */
 const NOT_OWNER = "FL002";
+/** MariaDB's snapshot isolation reports a row that has changed since the transaction began. */
+const RECORD_CHANGED = 1020;
 
 /** The base class. It is thrown itself for a set-up or statement that cannot be fenced. */
 export class FencingError extends Error {
@@ -15,35 +17,63 @@ export class LostOwnership extends FencingError {
   readonly code: string = NOT_OWNER;
 }
 
+/** On MySQL, the transaction read before its hold, so it may have missed the previous owner's writes. */
+export class StaleSnapshot extends LostOwnership {
+  override name = "StaleSnapshot";
+}
+
 /** The application's lock was not acquired, so no work has begun. */
 export class NotAcquired extends FencingError {
   override name = "NotAcquired";
 }
 
-export function sqlstate(error: unknown): unknown {
-  return (error as { code?: unknown } | null | undefined)?.code;
+/** With `requireCheck`, a hold's work has finished without a checked statement. Whatever it wrote was not fenced, and is not undone. */
+export class NothingChecked extends FencingError {
+  override name = "NothingChecked";
 }
 
-/** Sequelize keeps the driver's error in `original`, TypeORM in `driverError`, and an AggregateError has `errors`. */
-function findRefusal(error: unknown): Error | undefined {
+/** The properties with which the drivers and Prisma's adapter describe an error of the server. */
+interface ServerError {
+  code?: unknown;
+  sqlState?: unknown;
+  errno?: unknown;
+  message?: string;
+}
+
+export function sqlstate(error: unknown): unknown {
+  const { sqlState, code } = (error ?? {}) as ServerError;
+  return sqlState ?? code;
+}
+
+/** Searches an error and those that it wraps. Sequelize has `original`, TypeORM `driverError`, Prisma `meta`, and an AggregateError `errors`. */
+export function findError(error: unknown, matches: (link: ServerError) => boolean): ServerError | undefined {
   // A Set visits what is added during the loop, and each error only once.
   const chain = new Set([error]);
   for (const link of chain) {
     if (typeof link !== "object" || link === null) continue;
-    if (sqlstate(link) === NOT_OWNER) return link as Error;
-    const { cause, original, driverError, errors } = link as Record<string, unknown>;
-    for (const next of [cause, original, driverError, errors].flat()) chain.add(next);
+    if (matches(link)) return link;
+    const { cause, original, driverError, errors, meta, driverAdapterError } = link as Record<string, unknown>;
+    for (const next of [cause, original, driverError, errors, meta, driverAdapterError].flat()) chain.add(next);
   }
   return undefined;
 }
 
+function isRefusal(error: ServerError): boolean {
+  return sqlstate(error) === NOT_OWNER || (error.errno === RECORD_CHANGED && /'(key_)?fences'/.test(error.message ?? ""));
+}
+
 /** True if `error` is a guard's refusal, or wraps one. Inside a hold, an ORM throws its own error class. */
 export function isLostOwnership(error: unknown): boolean {
-  return findRefusal(error) !== undefined;
+  return findError(error, isRefusal) !== undefined;
 }
 
 /** Returns a LostOwnership for a refusal, and any other error unchanged. */
 export function translate<E>(error: E): E | LostOwnership {
-  const refusal = findRefusal(error);
-  return refusal === undefined || error instanceof LostOwnership ? error : new LostOwnership(refusal.message, { cause: error });
+  const refusal = findError(error, isRefusal);
+  if (refusal === undefined || error instanceof LostOwnership) return error;
+  // Released guards of MySQL distinguish this refusal only by their message.
+  if (refusal.message?.includes("snapshot is older")) {
+    return new StaleSnapshot(`the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: ${refusal.message}`, { cause: error });
+  }
+  return new LostOwnership(refusal.message, { cause: error });
 }

@@ -1,79 +1,89 @@
-// What differs between a pg.Pool, Knex, Sequelize and TypeORM. They are recognised by their shape, so none of them is a dependency.
+// What differs between the drivers and frameworks that `fences()` accepts. They are recognised by their shape, so none of them is a dependency.
 
-import type { Client } from "./driver";
+import { FencingError } from "./errors";
+import * as pools from "./pools";
 
 export interface Framework {
-  /** The framework's name for its database. */
-  readonly dialect: string;
-  /** Lends a connection to the primary. */
-  borrow(): Promise<{ client: Client; release: () => unknown }>;
+  /** The driver of its connections, or its own name for a database that the package cannot fence. */
+  readonly driver: "pg" | "postgres.js" | "mysql2" | (string & {});
+  /** True if its queries reach node-postgres in their caller's context. The others need `check`. */
+  readonly keepsContext: boolean;
+  /** It is looked up for each use, because a framework may create or replace its pool later. */
+  readonly pool: () => pools.Pool<unknown>;
   /** Calls `check` before each statement, which is not sent if that throws. */
-  beforeStatement(check: (sql: string) => void): void;
-}
-
-interface Pool {
-  connect(): Promise<Client & { release(): void }>;
+  beforeStatement?(check: (sql: string) => void): void;
 }
 
 interface Knex {
-  client: { dialect: string; acquireConnection(): Promise<Client>; releaseConnection(client: Client): unknown };
+  client: pools.KnexClient<unknown> & { dialect: string; driverName: string; config: { connectionPool?: object } };
   on(event: "query", listener: (query: { sql: string }) => void): void;
 }
 
 interface Sequelize {
-  connectionManager: { getConnection(options: { type: "write" }): Promise<Client>; releaseConnection(client: Client): unknown };
+  connectionManager: { pool: pools.SequelizePool<unknown> | { write: pools.SequelizePool<unknown> } };
   getDialect(): string;
   query(sql: string | { query: string }, options: unknown): Promise<unknown>;
 }
 
 interface QueryRunner {
-  connect(): Promise<Client>;
-  release(): unknown;
   query(sql: string, ...rest: unknown[]): Promise<unknown>;
 }
 
 interface DataSource {
   options: { type: string };
+  driver: { master?: object; pool?: object };
   createQueryRunner(mode?: string): QueryRunner;
+}
+
+interface PrismaClient {
+  _engineConfig?: { adapter?: pools.PrismaAdapter };
 }
 
 /** Undefined for anything without a pool, such as a single client or a transaction. */
 export function frameworkOf(database: object): Framework | undefined {
   const has = (property: string) => Boolean((database as Record<string, unknown> | undefined)?.[property]);
+  if (has("$connect") && has("$transaction")) return prisma(database);
   if (has("connectionManager")) return sequelize(database as Sequelize);
   if (has("createQueryRunner")) return typeorm(database as DataSource);
-  if (has("transactionProvider") && !has("isTransaction")) return knex(database as Knex);
-  return has("connect") && "idleCount" in database ? pool(database as unknown as Pool) : undefined;
+  if (has("transactionProvider")) return has("isTransaction") ? undefined : knex(database as Knex);
+  if (has("unsafe") && has("options") && has("end")) return { driver: "postgres.js", keepsContext: false, pool: () => pools.postgresJsPool(database as pools.PostgresJs) };
+  const pool = has("connect") || has("getConnection") ? driverPoolOf(database) : undefined;
+  return pool && { ...traitsOf(has("connect") ? "pg" : "mysql2"), pool: () => pool };
 }
 
-function pool(database: Pool): Framework {
-  return {
-    dialect: "postgres",
-    async borrow() {
-      const client = await database.connect();
-      return { client, release: () => client.release() };
-    },
-    beforeStatement() {},
-  };
+function traitsOf(driver: string): Pick<Framework, "driver" | "keepsContext"> {
+  return { driver, keepsContext: driver === "pg" };
+}
+
+/** A pg.Pool, or a pool of mysql2 with callbacks or promises. */
+function driverPoolOf(pool: object | undefined): pools.Pool<unknown> | undefined {
+  if (!pool) return undefined;
+  if (pools.isPgPool(pool)) return pools.pgPool(pool);
+  return pools.isMySqlPool(pool) ? pools.mysqlPool(pool) : driverPoolOf((pool as { pool?: object }).pool);
+}
+
+function prisma({ _engineConfig: config }: PrismaClient): Framework {
+  const adapter = config?.adapter;
+  const driver = adapter?.adapterName === "@prisma/adapter-pg" ? "pg" : "Prisma without @prisma/adapter-pg";
+  return { driver, keepsContext: false, pool: () => pools.prismaPool(adapter!) };
 }
 
 function knex(database: Knex): Framework {
+  const { client } = database;
   return {
-    dialect: database.client.dialect,
-    async borrow() {
-      const client = await database.client.acquireConnection();
-      return { client, release: () => database.client.releaseConnection(client) };
-    },
+    ...traitsOf(client.dialect === "postgresql" ? "pg" : client.driverName === "mysql2" ? "mysql2" : client.dialect),
+    pool: () => driverPoolOf(client.config.connectionPool) ?? pools.knexPool(client),
     beforeStatement: (check) => database.on("query", ({ sql }) => check(sql)),
   };
 }
 
 function sequelize(database: Sequelize): Framework {
+  const dialect = database.getDialect();
   return {
-    dialect: database.getDialect(),
-    async borrow() {
-      const client = await database.connectionManager.getConnection({ type: "write" });
-      return { client, release: () => database.connectionManager.releaseConnection(client) };
+    ...traitsOf({ postgres: "pg", mysql: "mysql2" }[dialect] ?? dialect),
+    pool() {
+      const { pool } = database.connectionManager;
+      return pools.sequelizePool("write" in pool ? pool.write : pool);
     },
     // The hook beforeQuery does not get the SQL.
     beforeStatement(check) {
@@ -87,11 +97,13 @@ function sequelize(database: Sequelize): Framework {
 }
 
 function typeorm(database: DataSource): Framework {
+  const { type } = database.options;
   return {
-    dialect: database.options.type,
-    async borrow() {
-      const runner = database.createQueryRunner("master");
-      return { client: await runner.connect(), release: () => runner.release() };
+    ...traitsOf(type === "postgres" ? "pg" : /^(mysql|mariadb)$/.test(type) ? "mysql2" : type),
+    pool() {
+      const pool = driverPoolOf(database.driver.master ?? database.driver.pool);
+      if (!pool) throw new FencingError("this DataSource has no pool: call initialize() before the first hold. On MySQL, use mysql2 without `replication`");
+      return pool;
     },
     // initialize() would discard a subscriber. The drivers for SQLite return the same runner each time.
     beforeStatement(check) {

@@ -1,9 +1,10 @@
 // Instruments node-postgres. Frameworks create their own clients and pools, so the prototypes are the only place that covers all of them.
 
-import { currentClaims, detach, processWide, propagate, scopes } from "./claims";
+import { claimsOf, detach, processWide, propagate, scopes } from "./claims";
 import { Connection, type Request } from "./connection";
 import type { Callback, Client, Pool, QueryConfig, Submittable } from "./driver";
-import { FencingError, translate } from "./errors";
+import { FencingError } from "./errors";
+import { noteIfPrisma, prismaRefusal } from "./prisma";
 import { configOf, copyOf, cursorOf, isSubmittable, plainRequest, SubmittedRequest } from "./requests";
 import { simulatedLoss } from "./simulation";
 
@@ -60,6 +61,7 @@ function instrumentPool(prototype: Pool): void {
     return connect.apply(this, withBoundCallbacks(args));
   };
   prototype.query = function (...args) {
+    noteIfPrisma(args[0], this);
     return query.apply(this, withBoundCallbacks(args));
   };
   // The pool's hooks for a new client belong to no request.
@@ -97,16 +99,22 @@ function instrumentClient(prototype: Client): void {
     // node-postgres reports these mistakes.
     if (first === null || first === undefined || (given && typeof given !== "function")) return query.apply(this, args);
 
-    const claims = currentClaims();
     const connection = connectionOf(this);
-    if (this.connection) connection.use(scopes());
-    const error = claims && !this.connection ? new FencingError(NATIVE_CLIENT) : simulatedLoss(() => connection.textOf(configOf(first)));
-    const isDirect = !claims && !error && !connection.mustEnqueue;
+    const text = () => connection.textOf(configOf(first));
+    const isPrisma = noteIfPrisma(first, this);
+    const active = isPrisma ? [] : scopes();
+    const claims = claimsOf(active);
+    if (this.connection) connection.use(active);
+    const error = claims.length > 0 && !this.connection ? new FencingError(NATIVE_CLIENT) : (simulatedLoss(text) ?? (isPrisma ? prismaRefusal(text() ?? "", scopes()) : undefined));
+    // Prisma's transaction keeps the claim of the process from its BEGIN, and repeating that would replace those of `check`.
+    const isDirect = !error && (isPrisma && connection.hasOpenTransaction ? !connection.busy : claims.length === 0 && !connection.mustEnqueue);
     const send = (config: QueryConfig) => query.call(this, config);
     const start = (request: Request) => (error ? process.nextTick(() => request.fail(error)) : connection.enqueue(claims, request));
 
+    if (isSubmittable(first)) bindReads(first);
+    if (isDirect && (!given || active.length === 0)) return query.apply(this, args);
     if (isSubmittable(first)) {
-      bindCallbacks(first, given as Callback | undefined);
+      if (given) first.callback = propagate((first.callback ?? given) as Callback);
       if (isDirect) return send(first);
       start(new SubmittedRequest(first, this.connection, send));
       return first;
@@ -115,28 +123,21 @@ function instrumentClient(prototype: Client): void {
     const values = typeof second === "function" ? undefined : second;
     if (given) {
       const callback = propagate(given as Callback);
-      if (!isDirect) return start(plainRequest(copyOf(first, values), callback, send));
-      // A transaction keeps its claim after the hold, so a query without one can be refused too.
-      return query.call(this, copyOf(first, values), (failure: Error | null, result: unknown) => callback(translate(failure), result));
+      return isDirect ? query.call(this, first, values, callback) : start(plainRequest(copyOf(first, values), callback, send));
     }
-    if (isDirect) return (query.apply(this, args) as Promise<unknown>).catch(throwTranslated);
     return new Promise((resolve, reject) => {
       start(plainRequest(copyOf(first, values), (failure, result) => (failure ? reject(failure) : resolve(result)), send));
     }).catch(throwWithCallersStack);
   };
 }
 
-function bindCallbacks(query: Submittable, given: Callback | undefined): void {
-  if (given) query.callback = propagate((query.callback ?? given) as Callback);
+/** A cursor may be read in another hold than the one that opened it. */
+function bindReads(query: Submittable): void {
   const cursor = cursorOf(query);
   if (cursor) {
     const { read } = cursor;
     cursor.read = (...args) => read.apply(cursor, withBoundCallbacks(args));
   }
-}
-
-function throwTranslated(error: unknown): never {
-  throw translate(error);
 }
 
 /** As in node-postgres, the stack leads to the code that awaits the query, and not to the socket. */

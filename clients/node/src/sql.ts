@@ -21,10 +21,14 @@ const WRITE = /(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b
 
 const QUOTE_START = /--|\/\*|['"]|(?<![\w$\x80-\uffff])(?:[eE]'|\$(?:[A-Za-z_\x80-\uffff][\w\x80-\uffff]*)?\$)/g;
 
+/** A literal with one claim per line. It has no character that a driver or framework takes for a placeholder. */
+export function claimsLiteral(claims: readonly string[]): string {
+  return `E'${claims.join("\n").replace(/[^\w./=@-]/gu, (character) => `\\U${character.codePointAt(0)!.toString(16).padStart(8, "0")}`)}'`;
+}
+
 /** Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters. */
-export function setClaim(claims: string): string {
-  const escaped = claims.replace(/[^\w./=@-]/gu, (character) => `\\U${character.codePointAt(0)!.toString(16).padStart(8, "0")}`);
-  return `set local fencedlock.claim = E'${escaped}'`;
+export function setClaim(claims: readonly string[]): string {
+  return `set local fencedlock.claim = ${claimsLiteral(claims)}`;
 }
 
 function* matchesFrom(pattern: RegExp, sql: string, start: number): Generator<[text: string, end: number]> {
@@ -102,6 +106,11 @@ function firstEnding(statements: string[]): number {
 /** An estimate for the test helper. It misses the writes inside a function. */
 export function looksLikeWrite(sql: string): boolean {
   return WRITE.test(statementsOf(sql).join(";"));
+}
+
+/** True if `sql` begins with a commit or rollback. */
+export function isEnding(sql: string): boolean {
+  return END.test(statementsOf(sql)[0] ?? "");
 }
 
 /** Throws if `sql` would drop the claim before its last statement. */

@@ -5,13 +5,15 @@ import { randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { afterEach, beforeEach, test } from "node:test";
-import { detach, fences, FencingError, isLostOwnership, LostOwnership, NotAcquired, propagate, withClaim } from "fencedlock";
+import { detach, fences, FencingError, isLostOwnership, LostOwnership, NotAcquired, NothingChecked, propagate, withClaim } from "fencedlock";
 import { loseOwnership } from "fencedlock/testing";
+import { Redis } from "ioredis";
 import createKnex from "knex";
 import pg from "pg";
 import copyStreams from "pg-copy-streams";
 import Cursor from "pg-cursor";
 import QueryStream from "pg-query-stream";
+import Redlock, { ExecutionError } from "redlock";
 import { DataTypes, Sequelize } from "sequelize";
 
 const require = createRequire(import.meta.url);
@@ -231,6 +233,18 @@ test("a transaction that begins in a hold keeps the claim for statements that ha
   }
 });
 
+test("a statement from another hold keeps the claims with which its transaction began, and those of running holds", async () => {
+  const client = await connect();
+  const fromOtherHold = () => detach(() => withClaim(claimOf(1), () => client.query(INSERT, [key, "stale"])));
+  await hold(() => client.query("begin"));
+  await takeOver();
+  await assert.rejects(fromOtherHold(), LostOwnership);
+  await client.query("rollback; begin");
+  await assert.rejects(hold(() => client.query("select").then(() => takeOver()).then(fromOtherHold)), LostOwnership);
+  await client.query("rollback");
+  assert.deepEqual(await rows(), []);
+});
+
 test("a COMMIT in a hold carries the claim for deferred triggers", async () => {
   const client = await connect();
   await client.query(`begin; insert into deferred values ('${key}')`);
@@ -386,11 +400,119 @@ test("a lock with owned() is kept while a contended take is repeated", async () 
   }
 });
 
+test("a lock may return a function that releases it, and its own errors reach the caller", async () => {
+  const calls = [];
+  await fences(pool).hold(REPORT, key, async () => () => calls.push("unlock"), () => calls.push("work"));
+  assert.deepEqual(calls, ["work", "unlock"]);
+  const busy = new RangeError("busy");
+  for (const lock of [() => Promise.reject(busy), { around: () => Promise.reject(busy) }]) {
+    await assert.rejects(fences(pool).hold(REPORT, key, lock, assert.fail), (error) => error === busy);
+  }
+  for (const lock of [() => {}, { around() {} }]) await assert.rejects(fences(pool).hold(REPORT, key, lock, assert.fail), NotAcquired);
+});
+
+test("Redlock's using() holds the lock around the work, and passes its signal", async () => {
+  const redis = new Redis(Number(process.env.REDIS_PORT), "127.0.0.1");
+  closers.push(() => redis.quit());
+  const redlock = new Redlock([redis], { retryCount: 0 });
+  const holdUsing = (work) => fences(pool).hold(REPORT, key, { around: (run) => redlock.using([key], 600_000, run) }, work);
+  const claim = await holdUsing(async (held, signal) => {
+    assert.equal(signal.aborted, false);
+    await assert.rejects(detach(() => holdUsing(assert.fail)), ExecutionError);
+    await pool.query(INSERT, [key, "owner"]);
+    return held.claim;
+  });
+  // The release of the expired lock fails too.
+  await assert.rejects(holdUsing(() => redis.del(key).then(() => takeOver()).then(() => pool.query(INSERT, [key, "stale"]))), LostOwnership);
+  await assert.rejects(holdUsing(() => redis.del(key)), ExecutionError);
+  assert.deepEqual(await rows(), [["owner", claim]]);
+});
+
+test("a lock with a callback is acquired again after a contended take, and does not see that as finished work", async () => {
+  const calls = [];
+  const around = async (run) => {
+    if (calls.length === 0) await takeOver();
+    await run().then(() => calls.push("completed"), () => calls.push("failed"));
+  };
+  await fences(pool).hold(REPORT, key, { around }, () => calls.push("work"));
+  assert.deepEqual(calls, ["failed", "work", "completed"]);
+});
+
+test("a lock with a callback can neither hide a refusal, repeat the work, nor change its claims", async () => {
+  const holdAround = (around, work) => fences(pool).hold(REPORT, key, { around }, work);
+  let attempts = 0;
+  const stale = () => takeOver().then(() => pool.query(INSERT, [key, `attempt ${++attempts}`]));
+  await assert.rejects(holdAround((run) => run().catch(run).catch(() => {}), stale), LostOwnership);
+  assert.equal(attempts, 1);
+
+  const claim = await holdAround((run) => withClaim(claimOf(1), run), (held) => pool.query(INSERT, [key, "own"]).then(() => held.claim));
+  assert.deepEqual(await rows(), [["own", claim]]);
+
+  let late;
+  await assert.rejects(holdAround((run) => void (late = run), assert.fail), NotAcquired);
+  await assert.rejects(late(), /after it had returned/);
+});
+
+test("a lock with a callback passes an ordered token", async () => {
+  const [[token]] = await outside("select nextval('tokens')");
+  assert.match(await fences(pool).holdOrdered("test/ordered", { around: (run) => run(token) }, ({ claim }) => claim), new RegExp(`^test/ordered=${token}@`));
+});
+
+test("with requireCheck, a hold fails unless a statement has carried its claim", async () => {
+  const strict = (work) => fences(pool, { requireCheck: true }).hold(REPORT, key, free, work);
+  await assert.rejects(strict(({ extend }) => extend().then(() => outside("select"))), NothingChecked);
+  await assert.rejects(strict(() => Promise.reject(new RangeError())), RangeError);
+  await strict(() => strict(() => {}).then(() => pool.query("select")));
+  await strict(() => withClaim(claimOf(1), () => pool.query("select")));
+});
+
+test("check also works on a client of node-postgres", async () => {
+  const client = await connect();
+  const claim = await hold(async (held) => {
+    await assert.rejects(held.check((sql) => pool.query(sql)), /needs an open transaction/);
+    await detach(() => client.query("begin").then(() => held.check((sql) => client.query(sql))));
+    return held.claim;
+  });
+  await client.query(INSERT, [key, "late"]);
+  await client.query("commit");
+  assert.deepEqual(await rows(), [["late", claim]]);
+});
+
+test("a burst of holds on a full pool opens at most five connections, with the pool's hooks, and closes them", async () => {
+  const [spares, ends] = [[], []];
+  let peak = 0;
+  const occupied = await pool.connect();
+  pool.on("connect", (client) => {
+    spares.push(client);
+    ends.push(once(client, "end"));
+    peak = Math.max(peak, spares.filter((spare) => !spare._ending).length);
+  });
+  await Promise.all(Array.from({ length: 40 }, (_, number) => fences(pool).hold(REPORT, `${key}-${number}`, free, () => occupied.query("select"))));
+  await Promise.all(ends);
+  occupied.release();
+  assert.ok(peak >= 1 && peak <= 5, `${peak} connections`);
+});
+
+test("outside a hold, node-postgres gets each query as it is, and its errors are its own", async () => {
+  class Template {
+    text = "select 1";
+    get rowMode() {
+      return "array";
+    }
+  }
+  const client = await connect();
+  const holdOff = (work) => fences(pool, { fencing: "off" }).hold("test/unguarded", key, free, work);
+  for (const around of [(work) => work(), holdOff]) {
+    assert.deepEqual((await around(() => withCallback((done) => client.query(new Template(), done)))).rows, [[1]]);
+    await around(() => assert.rejects(client.query("do $$ begin raise using errcode = 'FL002'; end $$"), pg.DatabaseError));
+  }
+});
+
 test("a set-up that cannot be fenced fails the hold before the lock is acquired", async () => {
   const attempt = (database, options) => fences(database, options).hold(REPORT, key, assert.fail, assert.fail);
   await assert.rejects(attempt(await connect()), /needs a pg.Pool/);
   await knex().transaction((transaction) => assert.rejects(attempt(transaction), /needs a pg.Pool/));
-  await assert.rejects(attempt(new Sequelize({ dialect: "mysql", dialectModule: {} }), { fencing: "off" }), /neither fence mysql nor check/);
+  await assert.rejects(attempt(new Sequelize({ dialect: "mariadb", dialectModule: {} }), { fencing: "off" }), /neither fence mariadb nor check/);
 
   await pool.query("begin");
   await assert.rejects(attempt(pool), /client with an open one/);
@@ -406,6 +528,7 @@ test("a set-up that cannot be fenced fails the hold before the lock is acquired"
 test("bad arguments are rejected", async () => {
   for (const badKey of [undefined, {}, 1.5, 2 ** 53]) await assert.rejects(fences(pool).hold(REPORT, badKey, free, assert.fail), TypeError);
   await assert.rejects(fences(pool).hold(REPORT, key, () => "OK", assert.fail), /release\(\) or unlock\(\)/);
+  await assert.rejects(fences(pool).hold(REPORT, key, free(), assert.fail), /must be a function that acquires it/);
   await assert.rejects(withClaim("7", assert.fail), /not a claim/);
   await assert.rejects(fences(pool, { fencing: false }).hold(REPORT, key, free, assert.fail), FencingError);
 });

@@ -2,7 +2,9 @@
 import { fences, type Hold, install, isLostOwnership, LostOwnership, propagate } from "fencedlock";
 import { loseOwnership } from "fencedlock/testing";
 import type { Knex } from "knex";
+import type { Pool as MySqlPool } from "mysql2/promise";
 import * as pg from "pg";
+import type { Sql } from "postgres" with { "resolution-mode": "import" };
 import type { Sequelize } from "sequelize";
 
 export async function use(pool: pg.Pool, knex: Knex, sequelize: Sequelize, acquire: () => Promise<{ release(): Promise<void> } | null>) {
@@ -19,4 +21,17 @@ export async function use(pool: pg.Pool, knex: Knex, sequelize: Sequelize, acqui
   // @ts-expect-error: an ordered lock needs a token.
   await fences(pool).holdOrdered("prod/report", acquire, () => {});
   return [rows, length, isLostOwnership(new LostOwnership())];
+}
+
+type Using = <T>(routine: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+
+export async function check(sql: Sql, pool: MySqlPool, using: Using, unlock: () => Promise<void>) {
+  const connection = await pool.getConnection();
+  const one: number = await fences(pool).hold("prod/report", 7, async () => unlock, (hold) => hold.check((text) => connection.query(text), () => 1));
+  await fences(sql, { requireCheck: true }).hold("prod/report", 7, { around: (run) => using(run) }, (hold) => sql.begin((tx) => hold.check((text) => tx.unsafe(text))));
+  const isAborted: boolean = await fences(sql).hold("prod/report", 7, { around: using }, (_, signal: AbortSignal) => signal.aborted);
+
+  // @ts-expect-error: the function must return its query.
+  await fences(sql).withClaim("prod/report=1@pod", (claim) => claim.check(() => {}));
+  return [one, isAborted];
 }

@@ -1,0 +1,61 @@
+// The calls of the guard's functions, and their order.
+
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import type { DatabaseAccess, Routine } from "./access";
+import { FencingError, sqlstate } from "./errors";
+import type { Held } from "./locks";
+
+const FENCE_MOVED = "FL004";
+
+/** Takes the fence under the lock, and returns the claim. Undefined if another take came first, and the lock must be acquired again. */
+export type Take = (held: Held) => Promise<string | undefined>;
+
+/** Each ticket or floor is read before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
+export class Protocol {
+  private readonly holder = `${hostname()}_${randomUUID()}`;
+
+  constructor(private readonly access: DatabaseAccess) {}
+
+  async prepareKey(name: string, key: string): Promise<Take> {
+    let ticket = await this.call("ticket", name);
+    return async ({ owned }) => {
+      for (;;) {
+        const claim = await this.tryTake("take_key", name, ticket, key);
+        if (claim !== undefined || !owned) return claim;
+        ticket = await this.call("ticket", name);
+        if (!(await owned())) return undefined;
+      }
+    };
+  }
+
+  async prepareOrdered(name: string): Promise<Take> {
+    const floor = await this.call("floor", name);
+    return ({ token }) => this.tryTake("take", name, floor, String(token), this.holder);
+  }
+
+  async extend(name: string, claim: string): Promise<void> {
+    await this.call("extend_key", name, claim);
+  }
+
+  private async call(routine: Routine, name: string, ...values: string[]): Promise<string> {
+    try {
+      return await this.access.call(routine, [name, ...values]);
+    } catch (error) {
+      if (!this.access.isMissingRoutine(error)) throw error;
+      throw new FencingError(
+        `this database has no guard for ${name}: apply its WriteBoundary, and wait for GuardInstalled. For tests and development, set FENCEDLOCK_FENCING=off`,
+        { cause: error },
+      );
+    }
+  }
+
+  private async tryTake(routine: Routine, name: string, ...values: string[]): Promise<string | undefined> {
+    try {
+      return await this.call(routine, name, ...values);
+    } catch (error) {
+      if (sqlstate(error) === FENCE_MOVED) return undefined;
+      throw error;
+    }
+  }
+}
