@@ -32,4 +32,5 @@ LANGUAGE = Language(
     embedded=("node-knex-sqlite", "node-sequelize-sqlite"),
     with_copy=("node-pg",),
     has_sql_transactions=True,
+    can_attach=True,
 )

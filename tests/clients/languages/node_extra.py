@@ -15,6 +15,7 @@ LANGUAGE = Language(
     embedded=("node-typeorm-sqlite",),
     with_copy=("node-pg-oldest",),
     has_sql_transactions=True,
+    can_attach=True,
     is_main=False,
     is_slow=True,
 )

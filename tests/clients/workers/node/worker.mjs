@@ -11,6 +11,8 @@ import { copy, open } from "./integrations.mjs";
 
 const redlock = new Redlock([new Redis(Number(process.env.REDIS_PORTS.split(",")[0]), "127.0.0.1")], { retryCount: 0 });
 
+let lastOpened;
+
 class Disconnected extends Error {}
 class Rollback extends Error {}
 
@@ -38,8 +40,9 @@ class Session {
   }
 
   async serve() {
-    const [, access, port, database, size] = await this.read();
-    this.access = await open(access, `postgresql://shop:shop@127.0.0.1:${port}/${database}`, Number(size));
+    const [command, access, port, database, size] = await this.read();
+    if (command === "open") lastOpened = await open(access, `postgresql://shop:shop@127.0.0.1:${port}/${database}`, Number(size));
+    this.access = lastOpened;
     this.fences = fencedlock.fences(this.access.database);
     try {
       await this.block({});
@@ -47,7 +50,7 @@ class Session {
       if (!(error instanceof Disconnected)) throw error;
     } finally {
       await this.endLoss?.().catch(() => {});
-      await this.access.close();
+      if (command === "open") await this.access.close();
     }
   }
 
