@@ -9,6 +9,9 @@ Layout/LineLength:
 Metrics/MethodLength:
   Max: 20
 
+Metrics/ClassLength:
+  Max: 140
+
 Metrics/AbcSize:
   Max: 22
 

@@ -16,30 +16,52 @@ RailsTest = Callable[[str, str, str], None]
 pytestmark = pytest.mark.unreleased
 
 
+def mysql_url(mysql: MySql, user: str = "shop") -> str:
+    return f"mysql2://{user}@127.0.0.1:{mysql.port}/{user}?encoding=utf8mb4"
+
+
 @pytest.fixture
 def rails_test(directory: Path, tmp_path: Path) -> RailsTest:
     application = shutil.copytree(WORKERS / "ruby/app", tmp_path / "app")
     shutil.copy(ROOT / "examples/recipes/fence.rb", application)
 
-    def run_file(name: str, rails_env: str, url: str) -> None:
+    def run_files(names: str, rails_env: str, url: str) -> None:
         inherited = {variable: value for variable, value in os.environ.items() if variable not in ("FENCEDLOCK_FENCING", "DATABASE_URL")}
         environment = inherited | {"GEM_PATH": gem_path(directory), "RAILS_ENV": rails_env, "SHOP_URL": url}
-        output = run("ruby", f"test/{name}_test.rb", cwd=application, env=environment, timeout=5 * TIMEOUT)
+        files = [f"-r./test/{name}_test" for name in names.split()]
+        output = run("ruby", *files, "-e", "", cwd=application, env=environment, timeout=5 * TIMEOUT)
         assert re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors, 0 skips$", output, re.MULTILINE), output
 
-    return run_file
+    return run_files
 
 
 def test_rails_on_postgres(rails_test: RailsTest, postgres: Postgres, database: psycopg.Connection) -> None:
-    rails_test("fenced", "production", postgres.url("scenarios"))
+    rails_test("fenced check", "production", postgres.url("scenarios"))
 
 
 def test_rails_on_mysql(rails_test: RailsTest, mysql: MySql) -> None:
-    rails_test("fenced", "production", f"mysql2://shop@127.0.0.1:{mysql.port}/shop?encoding=utf8mb4")
+    rails_test("fenced check", "production", mysql_url(mysql))
 
 
 def test_rails_with_fencing_off_on_sqlite(rails_test: RailsTest, tmp_path: Path) -> None:
     rails_test("off", "test", f"sqlite3:{tmp_path}/shop.sqlite3")
+
+
+def assert_same_as_without_the_gem(directory: Path, url: str) -> None:
+    environment = os.environ | {"GEM_PATH": gem_path(directory), "FENCEDLOCK_FENCING": "off"}
+    plain, outside, off = run("ruby", WORKERS / "ruby/transcript.rb", url, env=environment, timeout=5 * TIMEOUT).split("\f\n")
+    assert "ROLLBACK TO SAVEPOINT" in plain
+    assert outside == plain
+    assert off == plain
+
+
+def test_rails_on_postgres_is_unchanged_outside_a_hold_and_with_fencing_off(directory: Path, postgres: Postgres) -> None:
+    postgres.create("rails_transcript")
+    assert_same_as_without_the_gem(directory, postgres.url("rails_transcript"))
+
+
+def test_rails_on_mysql_is_unchanged_outside_a_hold_and_with_fencing_off(directory: Path, mysql: MySql) -> None:
+    assert_same_as_without_the_gem(directory, mysql_url(mysql, "stranger"))
 
 
 @pytest.mark.slow

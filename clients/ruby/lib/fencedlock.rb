@@ -10,8 +10,11 @@ require_relative 'fencedlock/claims'
 require_relative 'fencedlock/configuration'
 require_relative 'fencedlock/database'
 require_relative 'fencedlock/errors'
+require_relative 'fencedlock/foreign_transaction'
 require_relative 'fencedlock/guard_errors'
 require_relative 'fencedlock/hold'
+require_relative 'fencedlock/idle_hold'
+require_relative 'fencedlock/log'
 require_relative 'fencedlock/mysql_session'
 require_relative 'fencedlock/off_mode'
 require_relative 'fencedlock/postgres_session'
@@ -33,17 +36,20 @@ module Fencedlock
 
     # Holds `lock`, and the fence of `key` under the FencedLock `name` (namespace/name). Every Active Record statement in the block carries the claim.
     #
-    # `lock` is a lambda that runs a block under the lock, or an object with `acquire` and `release`. The key of a lock without keys is "".
-    # `database` is a model class whose database has the guard. Yields a Hold and returns the block's value. Raises NotAcquired if the lock is busy.
-    def hold(name, key, lock, database: ActiveRecord::Base, &work)
+    # `lock` is a lambda that runs a block under the lock, one that returns an unlock function, or an object with `acquire` and `release`.
+    # The key of a lock without keys is "". `database` is a model class whose database has the guard.
+    #
+    # Yields a Hold and returns the block's value. Raises NotAcquired if the lock is busy. If no statement was checked, it logs a warning, or
+    # with `require_check` raises NothingChecked.
+    def hold(name, key, lock, database: ActiveRecord::Base, require_check: false, &work)
       raise ArgumentError, "the key must be a String, Symbol or Integer, not a #{key.class}" unless [String, Symbol, Integer].any? { |type| key.is_a?(type) }
 
-      Hold.new(name, key.to_s, ApplicationLock.new(name, lock), Database.new(database)).run(ordered: false, &work)
+      Hold.new(name, key.to_s, ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: false, &work)
     end
 
     # Like `hold`, for a lock whose service issues increasing tokens. The lambda yields the token, or `acquire` returns it.
-    def hold_ordered(name, lock, database: ActiveRecord::Base, &work)
-      Hold.new(name, '', ApplicationLock.new(name, lock), Database.new(database)).run(ordered: true, &work)
+    def hold_ordered(name, lock, database: ActiveRecord::Base, require_check: false, &work)
+      Hold.new(name, '', ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: true, &work)
     end
 
     # Adds a claim that was obtained elsewhere, such as from a Lease's grant, to the statements in the block.

@@ -16,8 +16,13 @@ module Fencedlock
       @raw_connection || @connection
     end
 
-    def transaction(*, **)
-      fencedlock_session.keep_claims_for_callbacks { super }
+    def transaction(*arguments, **options, &block)
+      fencedlock_session.transaction(block) { |body| super(*arguments, **options, &body) }
+    end
+
+    def begin_transaction(*, **)
+      fencedlock_session.open_transaction
+      super
     end
 
     # After the session has rolled back the whole transaction, the savepoint no longer exists.

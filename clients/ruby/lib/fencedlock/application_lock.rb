@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Fencedlock
-  # The application's lock: an object with `acquire` and `release`, or a lambda that runs a block under the lock.
+  # The application's lock: an object with `acquire` and `release`, a lambda that runs a block under the lock, or one that returns an unlock function.
   class ApplicationLock
     def initialize(name, lock)
       @name = name
@@ -15,7 +15,7 @@ module Fencedlock
     # Runs the block under the lock, and passes it the lock's token if there is one. Raises NotAcquired if the lock is busy.
     # `uncommitted` tells whether the block has left work in an open transaction.
     def synchronize(uncommitted:, &block)
-      acquired = @is_object ? acquire_and_release(uncommitted, &block) : call_lambda(&block)
+      acquired = @is_object ? acquire_object(uncommitted, &block) : acquire_lambda(uncommitted, &block)
       raise NotAcquired, "the lock of #{@name} is held by another worker" unless acquired
     end
 
@@ -26,43 +26,59 @@ module Fencedlock
 
     private
 
-    def acquire_and_release(uncommitted)
+    def acquire_object(uncommitted)
       token = @lock.acquire
-      return false unless token
+      token && release_after(-> { @lock.release }, uncommitted) { yield token }
+    end
 
-      begin
-        yield token
-      rescue Exception # rubocop:disable Lint/RescueException
-        has_failed = true
-        raise
-      ensure
-        # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
-        !has_failed && uncommitted.call ? @lock.release : release
-      end
+    def acquire_lambda(uncommitted, &block)
+      acquired, value = call_lambda(&block)
+      acquired || (unlock_function?(value) && release_after(value, uncommitted) { yield nil })
+    end
+
+    # A lambda that takes the block and has not run it is busy, whatever it returns.
+    def unlock_function?(value)
+      callable = function?(@lock) ? @lock : @lock.method(:call)
+      function?(value) && callable.parameters.none? { |kind, _| kind == :block }
+    end
+
+    def function?(value)
+      value.is_a?(Proc) || value.is_a?(Method)
+    end
+
+    def release_after(unlock, uncommitted)
+      yield
       true
+    rescue Exception # rubocop:disable Lint/RescueException
+      has_failed = true
+      raise
+    ensure
+      # The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
+      !has_failed && uncommitted.call ? unlock.call : release(unlock)
     end
 
     # An expired lock cannot be released. That must neither hide LostOwnership nor fail work that has been committed.
-    def release
-      @lock.release
+    def release(unlock)
+      unlock.call
     rescue StandardError => e
       warn_unreleased(e)
     end
 
+    # Returns whether the block was run, and the lambda's value.
     # An error after successful work is not suppressed, because it may come from the lock's own COMMIT.
     def call_lambda
       acquired = lost = nil
-      @lock.call do |*values|
+      value = @lock.call do |*values|
         # Redlock's `lock` reports a busy lock by yielding false.
         acquired = values.fetch(0, true)
         yield values.first if acquired
-      rescue LostOwnership => e
+      rescue LostOwnership, NothingChecked => e
         raise lost = e
       end
       # The lambda may have rescued it.
       raise lost if lost
 
-      acquired
+      [acquired, value]
     rescue StandardError => e
       raise if lost.nil? || lost.equal?(e)
 
@@ -71,7 +87,7 @@ module Fencedlock
     end
 
     def warn_unreleased(error)
-      Fencedlock.config.logger.warn("fencedlock: the lock of #{@name} was not released: #{error.message}")
+      Log.warn("the lock of #{@name} was not released: #{error.message}")
     end
   end
 end

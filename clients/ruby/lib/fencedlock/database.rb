@@ -3,6 +3,9 @@
 module Fencedlock
   # The guard's functions in the writable database of a model class, on the shard that was current when the hold began.
   class Database
+    # They limit the connections that are opened because a pool is exhausted. Unlike a semaphore, a mutex is free again after a fork.
+    SPARE_CONNECTIONS = Array.new(4) { Mutex.new }.freeze
+
     def initialize(model)
       @model = model
       @pool = as_writer { model.connection_pool }
@@ -33,21 +36,52 @@ module Fencedlock
       @pool.active_connection? ? @pool.with_connection(&:transaction_open?) : false
     end
 
+    # Gives the current claims to this thread's open transaction, which may write the hold's work only when it commits.
+    def join_transaction
+      @pool.with_connection { |adapter| adapter.fencedlock_session.join_transaction } if @pool.active_connection?
+    end
+
+    # Returns nil if the database cannot be fenced. The kind of server is known from the first call.
+    def foreign_transaction(run)
+      @foreign_transaction&.new(run)
+    end
+
     private
 
     def with_session
-      as_writer { @pool.with_connection { |adapter| yield adapter.fencedlock_session } }
+      as_writer do
+        with_adapter do |adapter|
+          @foreign_transaction = adapter.fencedlock_session.foreign_transaction
+          yield adapter.fencedlock_session
+        end
+      end
     end
 
-    def with_idle_session(&block)
-      with_session { |session| session.in_transaction? ? with_new_session(&block) : yield(session) }
+    # It never waits for the pool, whose users may be waiting for the lock that this thread holds.
+    def with_adapter(&block)
+      return @pool.with_connection(&block) if @pool.active_connection?
+
+      adapter = free_adapter
+      adapter ? yield(adapter) : (SPARE_CONNECTIONS.find { |slot| !slot.locked? } || SPARE_CONNECTIONS.sample).synchronize { with_new_adapter(&block) }
+    ensure
+      @pool.checkin(adapter) if adapter
     end
 
-    # Not from the pool: if every thread is in a transaction, as in a busy job worker, none could ever get a second connection.
-    def with_new_session
+    def free_adapter
+      @pool.checkout(0)
+    rescue ActiveRecord::ConnectionTimeoutError
+      nil
+    end
+
+    # If every thread is in a transaction, as in a busy job worker, none could ever get a second connection from the pool.
+    def with_idle_session
+      with_session { |session| session.in_transaction? ? with_new_adapter { |adapter| yield adapter.fencedlock_session } : yield(session) }
+    end
+
+    def with_new_adapter
       adapter = @pool.__send__(:new_connection)
       adapter.pool = @pool
-      yield adapter.fencedlock_session
+      yield adapter
     ensure
       adapter&.disconnect!
     end

@@ -16,4 +16,7 @@ module Fencedlock
 
   # The application's lock was not acquired, so no work has begun.
   class NotAcquired < Error; end
+
+  # A hold with `require_check` ended although no statement was checked. Whatever its block has written was not fenced.
+  class NothingChecked < Error; end
 end

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'session'
+require_relative 'transaction_scopes'
 
 module Fencedlock
   # Makes a claim and a refusal last as long as their transaction. Subclasses know how their server receives a claim.
@@ -13,7 +14,7 @@ module Fencedlock
     def initialize(adapter)
       super
       @is_sending = false
-      @callback_scopes = nil
+      @scopes = TransactionScopes.new
       forget_transaction
     end
 
@@ -28,14 +29,28 @@ module Fencedlock
         raise_if_refused(control)
         next follow(control) { checked { control == :commit ? commit(&statement) : yield } } if label == TRANSACTION_LABEL
 
-        claims = claims_for(sql)
-        follow(control) { checked { with_claims(claims, sql, &statement) } }
+        scopes = scopes_for(sql)
+        follow(control) { checked { with_claims(scopes, sql, &statement) } }
       end
     end
 
     # Runs Active Record's `transaction`. Its after_commit and after_rollback callbacks get the transaction's claims, even if the hold has ended.
-    def keep_claims_for_callbacks(&transaction)
-      @adapter.lock.synchronize { @adapter.transaction_open? ? yield : collect_callback_scopes(&transaction) }
+    def transaction(body, &run)
+      @adapter.lock.synchronize do
+        next yield body if @adapter.transaction_open?
+
+        open_transaction
+        @scopes.with_callbacks(body, &run)
+      end
+    end
+
+    # Active Record sends BEGIN only before the first statement, which may come from another thread or fiber.
+    def open_transaction
+      @adapter.lock.synchronize { @scopes.open unless in_transaction? }
+    end
+
+    def join_transaction
+      @adapter.lock.synchronize { @scopes.join if in_transaction? }
     end
 
     # Since Rails 7.1, a statement that is marked as retryable is sent again on a new connection, which has no claim.
@@ -44,22 +59,26 @@ module Fencedlock
     end
 
     def reset
+      @scopes.clear
       forget_transaction
     end
 
     private
 
     def involved?
-      Claims.any? || @scopes.any? || !@refusal.nil?
+      Claims.any? || @scopes.all.any? || !@refusal.nil?
     end
 
-    # Outside a hold, a statement carries every claim that its transaction has used.
-    def claims_for(sql)
+    def scopes_for(sql)
       check_statement(sql)
       @adapter.materialize_transactions
-      @scopes = [] unless in_transaction?
-      @scopes |= Claims.scopes if in_transaction?
-      Claims.text(Claims.scopes.presence || @scopes)
+      in_transaction? ? @scopes.join : @scopes.clear
+      @scopes.of_statement
+    end
+
+    # Active Record sends settings of its own, even for a take.
+    def count_statement(scopes, sql)
+      scopes.each(&:count_statement) unless SqlText.control(sql) || SqlText.without_rows?(sql)
     end
 
     # Runs Active Record's COMMIT.
@@ -96,29 +115,18 @@ module Fencedlock
     end
 
     def begin_transaction
+      @scopes.open unless @adapter.transaction_open?
       forget_transaction
     end
 
     def end_transaction
-      if @callback_scopes
-        Claims.add(@scopes)
-        @callback_scopes.concat(@scopes)
-      end
+      @scopes.give_to_callbacks
+      @scopes.clear
       forget_transaction
     end
 
     def forget_transaction
-      @scopes = []
       @refusal = nil
-    end
-
-    def collect_callback_scopes
-      outer = @callback_scopes
-      @callback_scopes = []
-      yield
-    ensure
-      Claims.remove(@callback_scopes)
-      @callback_scopes = outer
     end
 
     # Marks the time between a claim and the end of its statement.

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Fencedlock
-  # Interprets the errors of the database's guard, as the driver raises them or wrapped by Active Record.
+  # Interprets the errors of the database's guard, as the driver raises them or wrapped by Active Record or Sequel.
   module GuardErrors
     POSTGRES = { 'FL002' => :not_owner, 'FL004' => :fence_moved, '3F000' => :no_guard, '42883' => :no_guard }.freeze
     # A user without privileges on a missing procedure gets 1370.
@@ -17,6 +17,11 @@ module Fencedlock
         return :not_owner if number == MYSQL_RECORD_CHANGED && error.message.b.match?(/'(key_)?fences'/)
 
         MYSQL[number] || POSTGRES[sqlstate(error)]
+      end
+
+      # MySQL's error number, PostgreSQL's SQLSTATE, or nil.
+      def code(error)
+        mysql_number(error) || sqlstate(error)
       end
 
       # The library's error for a refusal. Only the guard's message tells a stale snapshot from other refusals.
@@ -48,7 +53,7 @@ module Fencedlock
 
       # Deeper causes are unrelated: Ruby records whichever error was being handled.
       def driver_error(error)
-        error.is_a?(ActiveRecord::StatementInvalid) ? error.cause : error
+        error.is_a?(ActiveRecord::StatementInvalid) ? error.cause : error.try(:wrapped_exception) || error
       end
     end
   end

@@ -6,11 +6,12 @@ require 'socket'
 module Fencedlock
   # Acquires the application's lock and takes its fence. `Fencedlock.hold` yields one.
   class Hold
-    def initialize(name, key, lock, database)
+    def initialize(name, key, lock, database, require_check:)
       @name = name
       @key = key
       @lock = lock
       @database = database
+      @require_check = require_check
     end
 
     # namespace/lock=epoch@holder, or "" if fencing is off.
@@ -24,18 +25,41 @@ module Fencedlock
       nil
     end
 
+    # Checks the block's writes in an open transaction of any driver, such as Sequel, pg or mysql2. Returns the block's value.
+    #
+    # `run` is called with one SQL statement at a time, and must run it in that transaction. It works in any thread, and after the hold.
+    # A refusal is raised as LostOwnership, and the transaction can then only be rolled back.
+    #
+    #   DB.transaction { hold.check(DB.method(:run)) { DB[:reports].where(id:).update(total:) } }
+    def check(run, &work)
+      raise ArgumentError, 'check needs a function that runs SQL, such as connection.method(:query), and a block' unless run.respond_to?(:call) && work
+
+      claims = Claims.text(@scopes)
+      transaction = @scope.database.foreign_transaction(run)
+      return yield if claims.empty? || transaction.nil?
+
+      @scopes.each(&:count_statement)
+      transaction.check(claims, &work)
+    end
+
     # A fiber that already holds the key keeps its claim, even one that is no longer current.
     def run(ordered:, &work) # :nodoc:
       raise ArgumentError, 'a hold needs a block' unless work
 
       @scope = Claims.scopes.find { |scope| scope.reentered_by?([@name, @key]) }
-      return yield self if @scope
+      return reenter(&work) if @scope
       return without_fence(&work) if Fencedlock.config.fencing == :off
 
       ordered ? with_token(&work) : with_ticket(&work)
     end
 
     private
+
+    # The outer hold logs the warning.
+    def reenter
+      @scopes = Claims.scopes
+      @require_check ? IdleHold.watch(@scope, require_check: true) { yield self } : yield(self)
+    end
 
     def without_fence(&work)
       OffMode.check(@database, @name)
@@ -86,8 +110,12 @@ module Fencedlock
 
     def enter(claim, work)
       clear_query_caches
-      @scope = Scope.new(claim, [@name, @key])
-      @scope.enter { work.call(self) }
+      @scope = Scope.new(claim, [@name, @key], @database)
+      @scope.enter do
+        @scopes = Claims.scopes
+        @database.join_transaction
+        IdleHold.watch(@scope, require_check: @require_check) { work.call(self) }
+      end
     end
 
     # A cached result from before the take would hide the previous owner's writes, or answer for a lock that is acquired with SELECT.

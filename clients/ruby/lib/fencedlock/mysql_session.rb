@@ -24,7 +24,7 @@ module Fencedlock
 
     def run(sql, label)
       is_begin = (label == TRANSACTION_LABEL && sql.match?(BEGIN_AT_END)) || SqlText.control(sql) == :begin
-      super.tap { @claims_at_begin = Claims.text(Claims.scopes) if is_begin }
+      super.tap { @claims_at_begin = Claims.text(@scopes.all | Claims.scopes) if is_begin }
     end
 
     def call(function, arguments)
@@ -37,6 +37,10 @@ module Fencedlock
     def may_skip_fence?(name)
       guards, triggers = [OffMode::MYSQL_GUARDS, OffMode::MYSQL_TRIGGERS].map { |sql| sql.sub('?') { @adapter.quote(name) } }
       confirmed_if_readable?(guards) || select_value(triggers) == 1
+    end
+
+    def foreign_transaction
+      ForeignTransaction::Mysql
     end
 
     def in_transaction?
@@ -52,7 +56,7 @@ module Fencedlock
       return unless involved?
 
       raise_if_refused(nil)
-      claims = claims_for('')
+      claims = Claims.text(scopes_for('').each(&:count_statement))
       send_claims(claims) unless claims == @sent
     end
 
@@ -70,14 +74,16 @@ module Fencedlock
     def check_statement(_sql); end
 
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.
-    def with_claims(claims, _sql, &statement)
+    def with_claims(scopes, sql, &statement)
+      claims = Claims.text(scopes)
+      count_statement(scopes, sql)
       send_claims(claims) unless claims.empty? && @sent == ''
       claims.empty? ? yield : sending(&statement).tap { read_remaining_results }
     end
 
     def send_claims(claims)
       @sent = nil
-      statement = "SET @fencedlock_claim = #{literal(claims)}"
+      statement = "SET @fencedlock_claim = #{SqlText.mysql_literal(claims)}"
       claims.empty? ? @adapter.execute(statement, LABEL) : send_with_fresh_claims(statement, claims)
       reject_driver_reconnect unless claims.empty?
       @sent = claims
@@ -85,16 +91,12 @@ module Fencedlock
 
     # A claim is fresh if the session has no snapshot that is older. The guard must check any other claim with a read, which starts the snapshot.
     def send_with_fresh_claims(statement, claims)
-      fresh = in_transaction? ? literal(@claims_at_begin) : format(FRESH_IF_IDLE, literal(claims))
+      fresh = in_transaction? ? SqlText.mysql_literal(@claims_at_begin) : format(FRESH_IF_IDLE, SqlText.mysql_literal(claims))
       @adapter.execute("#{statement}, @fencedlock_fresh_claim = #{fresh}", LABEL)
     rescue ActiveRecord::StatementInvalid => e
       raise unless e.cause.try(:error_number) == IN_TRANSACTION || e.cause.try(:error_code) == IN_TRANSACTION
 
       @adapter.execute(statement, LABEL)
-    end
-
-    def literal(claims)
-      claims.empty? ? 'NULL' : "x'#{claims.unpack1('H*')}'"
     end
 
     # A refusal can follow a procedure's first result. Since Rails 7.2, Active Record does this itself.

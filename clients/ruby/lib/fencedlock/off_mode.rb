@@ -37,25 +37,14 @@ module Fencedlock
              where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))
     SQL
 
-    @mutex = Mutex.new
-
     class << self
       # Logs the warning once per process, and raises unless the fence of the lock `name` may be skipped.
       def check(database, name)
-        warn_once
+        Log.warn_once(WARNING)
         return if database.may_skip_fence?(name)
 
         raise Error, "fencing is off, but this database has an enforcing guard for #{name}, or this database user cannot rule one out: " \
                      "remove FENCEDLOCK_FENCING=off or the framework's setting. On MySQL, a user of a test database needs the TRIGGER privilege on its schema"
-      end
-
-      private
-
-      def warn_once
-        @mutex.synchronize do
-          Fencedlock.config.logger.warn("fencedlock: #{WARNING}") unless @has_warned
-          @has_warned = true
-        end
       end
     end
   end

@@ -14,6 +14,10 @@ module Fencedlock
       select_value(OffMode::POSTGRES.sub('$1') { @adapter.quote(name) }) == true
     end
 
+    def foreign_transaction
+      ForeignTransaction::Postgres
+    end
+
     def in_transaction?
       @adapter.transaction_open? || [::PG::PQTRANS_INTRANS, ::PG::PQTRANS_INERROR].include?(status)
     end
@@ -25,8 +29,8 @@ module Fencedlock
       return if status != ::PG::PQTRANS_IDLE || @has_warned || Claims.text(Claims.scopes).empty?
 
       @has_warned = true
-      Fencedlock.config.logger.warn('fencedlock: raw_connection was called in a hold but outside a transaction, so writes through it carry no claim. ' \
-                                    "Use Fencedlock.with_raw_connection at #{call_site}")
+      Log.warn('raw_connection was called in a hold but outside a transaction, so writes through it carry no claim. ' \
+               "Use Fencedlock.with_raw_connection at #{call_site}")
     end
 
     private
@@ -37,25 +41,26 @@ module Fencedlock
       raise Error, "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
     end
 
-    def with_claims(claims, sql, &statement)
+    def with_claims(scopes, sql, &statement)
+      claims = Claims.text(scopes)
       # A failed transaction accepts only a rollback. Maintenance writes no rows, and may be unable to run in a transaction.
       return yield if claims.empty? || status == ::PG::PQTRANS_INERROR || SqlText::MAINTENANCE.match?(SqlText.code(sql))
 
+      count_statement(scopes, sql)
       in_transaction? ? send_claims(claims, &statement) : in_own_transaction { send_claims(claims, &statement) }
     end
 
     # COMMIT runs the deferred triggers of earlier statements, so it needs all their claims.
     def commit(&statement)
-      return yield if @scopes.empty? || status != ::PG::PQTRANS_INTRANS
+      return yield if @scopes.all.empty? || status != ::PG::PQTRANS_INTRANS
 
-      claims = Claims.join(@scopes)
+      claims = Claims.join(@scopes.all)
       claims.empty? || claims == @sent ? yield : send_claims(claims, &statement)
     end
 
     # It is repeated for each statement, because a rollback to a savepoint can undo it. Unlike set_config, SET LOCAL takes no snapshot.
     def send_claims(claims, &statement)
-      escaped = claims.dup.force_encoding(Encoding::UTF_8).gsub(%r{[^A-Za-z0-9_./=@-]}) { |character| format('\\U%08x', character.ord) }
-      @adapter.execute("SET LOCAL fencedlock.claim = E'#{escaped}'", LABEL)
+      @adapter.execute("SET LOCAL fencedlock.claim = #{SqlText.postgres_literal(claims)}", LABEL)
       @sent = claims
       sending(&statement)
     end

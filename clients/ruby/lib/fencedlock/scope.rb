@@ -3,12 +3,14 @@
 module Fencedlock
   # A claim in use. Threads and transactions that received it keep it after its hold has ended, so that their late writes are checked too.
   class Scope
-    # `lock_and_key` is nil unless the claim belongs to a hold.
-    attr_reader :claim, :lock_and_key
+    # `lock_and_key` and `database` are nil unless the claim belongs to a hold. `statements` counts those that have carried the claim.
+    attr_reader :claim, :lock_and_key, :database, :statements
 
-    def initialize(claim, lock_and_key = nil)
+    def initialize(claim, lock_and_key = nil, database = nil)
       @claim = claim
       @lock_and_key = lock_and_key
+      @database = database
+      @statements = 0
       @owner = owner
       @has_ended = false
     end
@@ -18,6 +20,14 @@ module Fencedlock
       Claims.with([self]) { GuardErrors.translate(&block) }
     ensure
       @has_ended = true
+    end
+
+    def count_statement
+      @statements += 1
+    end
+
+    def running?
+      !@has_ended
     end
 
     # True if the calling fiber is inside this hold of the key, and so already has the application's lock.

@@ -34,9 +34,17 @@ module Fencedlock
       false
     end
 
-    def keep_claims_for_callbacks
-      yield
+    # The class that checks this server's transactions of other drivers.
+    def foreign_transaction; end
+
+    # Active Record's `transaction` is the block, and is given `body`.
+    def transaction(body)
+      yield body
     end
+
+    def open_transaction; end
+
+    def join_transaction; end
 
     def prepare_raw_access; end
 

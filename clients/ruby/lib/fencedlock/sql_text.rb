@@ -3,7 +3,7 @@
 require 'strscan'
 
 module Fencedlock
-  # Classifies the text of a statement. It reads bytes, because a statement may contain binary data.
+  # Classifies the text of a statement, and writes literals. It reads bytes, because a statement may contain binary data.
   module SqlText
     BLANK = %r{(?:\s+|--[^\n]*\n|/\*.*?\*/)*+}m
     CONTROL = /\A#{BLANK}(?:
@@ -13,6 +13,8 @@ module Fencedlock
     ENDING = /(commit|abort|rollback)(\s+(work|transaction))?\s*(;|\z)|(commit|abort|rollback)\b[^;]*;\s*\S/i
     DROPS_CLAIM = /\A#{BLANK}(begin|start|end)\b|(\A|;)#{BLANK}#{ENDING}/i
     MAINTENANCE = /\A#{BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*\z/i
+    # One statement that neither reads nor writes rows. A parenthesis might call a function.
+    WITHOUT_ROWS = /\A#{BLANK}(set|reset|show|use|savepoint|release|lock)\b[^;(]*;?\s*\z/i
 
     QUOTE_START = %r{--|/\*|['"]|(?<![0-9A-Za-z_$\x80-\xff])(?:[eE]'|\$(?:[A-Za-z_\x80-\xff][0-9A-Za-z_\x80-\xff]*+)?\$)}n
     QUOTE_REST = {
@@ -28,6 +30,19 @@ module Fencedlock
       # Since Rails 7.1, :restart replaces the rollback to a savepoint that would be a transaction's first statement.
       def control(sql)
         CONTROL.match(sql.b)&.named_captures&.compact&.keys&.first&.to_sym
+      end
+
+      def without_rows?(sql)
+        WITHOUT_ROWS.match?(sql.b)
+      end
+
+      # It has no character that a driver takes for a placeholder, and means the same under every setting.
+      def postgres_literal(text)
+        "E'#{text.dup.force_encoding(Encoding::UTF_8).gsub(%r{[^A-Za-z0-9_./=@-]}) { |character| format('\\U%08x', character.ord) }}'"
+      end
+
+      def mysql_literal(text)
+        text.empty? ? 'NULL' : "x'#{text.unpack1('H*')}'"
       end
 
       # Empties PostgreSQL's literals and quoted names, and removes comments. From one without a certain end, everything counts as code.

@@ -35,8 +35,13 @@ module Fencedlock
       end
     end
 
-    # Fails an extension of a lost hold.
+    # Fails an extension or an explicit check of a lost hold.
     module Extensions
+      def check(run)
+        Testing.check(Claims.current(@scopes))
+        super
+      end
+
       def extend_retention
         Testing.check([@scope], Claims.current(Claims.scopes))
         super

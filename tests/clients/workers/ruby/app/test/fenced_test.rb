@@ -4,23 +4,7 @@ require_relative 'test_helper'
 
 # Runs in production mode, against a guarded PostgreSQL or MySQL database.
 class FencedTest < ActiveSupport::TestCase
-  include Holds
-
-  LOST = Fencedlock::LostOwnership
-
-  # As in a request or job, the query cache is enabled.
-  def run = Rails.application.executor.wrap { super }
-
-  def rows = Item.uncached { items.order(:id).pluck(:note, :claim) }
-
-  def elsewhere(&block) = Thread.new { ArchivedItem.connection_pool.with_connection(&block) }.value
-
-  def take_over
-    key
-    elsewhere { hold(database: ArchivedItem, &:claim) }
-  end
-
-  def hold_other(&block) = Fencedlock.hold(REPORT, "#{key}2", FREE, &block)
+  include Guarded
 
   test 'every way to write is refused after a takeover, and admitted without a hold' do
     writes = [
@@ -165,6 +149,62 @@ class FencedTest < ActiveSupport::TestCase
     end
   end
 
+  test 'a take does not wait for an exhausted pool' do
+    pool = Item.connection_pool
+    pool.release_connection
+    others = Array.new(pool.size) { pool.checkout }
+    claims = Array.new(10) { |index| Thread.new { Fencedlock.hold(REPORT, "#{index}#{SecureRandom.hex}", FREE, &:claim) } }.map(&:value)
+    assert_equal [10, pool.size], [claims.uniq.size, pool.connections.size]
+  ensure
+    others.each { |other| pool.checkin(other) }
+  end
+
+  test 'a take returns the connection that it has borrowed' do
+    Item.connection_pool.release_connection
+    assert_equal(0, hold { Item.connection_pool.stat.fetch(:busy) })
+  end
+
+  test 'a transaction keeps its claim when another thread sends its statements' do
+    connection = Item.connection
+    write = ->(note) { connection.execute(insert(note)) }
+    key
+    claim = hold { |fence| connection.begin_transaction && fence.claim }
+    Thread.new { write.call('plain') }.join
+    connection.commit_transaction
+    other = hold do
+      connection.begin_transaction
+      take_over
+      assert_raises(LOST) { Thread.new { hold_other(database: ArchivedItem) { write.call('stale') } }.tap { _1.report_on_exception = false }.join }
+      connection.rollback_transaction
+      Thread.new { hold_other(database: ArchivedItem) { |fence| write.call('bystander').then { fence.claim } } }.value
+    end
+    assert_equal [['plain', claim], ['bystander', other]], rows
+  end
+
+  test 'a transaction without statements leaves no claim on its connection' do
+    connection = Item.connection
+    hold { connection.begin_transaction && connection.commit_transaction }
+    Item.transaction { create('web') }
+    hold { Item.transaction { nil } }
+    create('web')
+    assert_equal [['web', '']] * 2, rows
+  end
+
+  test 'a change that is written at the commit is checked, although its hold sent no statement' do
+    item = create('first')
+    item.singleton_class.define_method(:before_committed!) { update_column(:note, 'flushed') }
+    assert_raises(LOST) { Item.transaction { hold { Item.connection.add_transaction_record(item) } && take_over } }
+    assert_equal [['first', '']], rows
+  end
+
+  test 'after_commit carries the claim of a transaction without statements' do
+    item = create('first')
+    item.on_commit = -> { take_over && create('stale') }
+    assert_raises(LOST) { Item.transaction { hold { item.save! } } }
+    create('web')
+    assert_equal [['first', ''], ['web', '']], rows
+  end
+
   test 'a reconnected connection gets the claim' do
     claim = hold { |fence| Item.connection.reconnect!.then { create('held') && fence.claim } }
     Item.connection.reconnect!
@@ -262,6 +302,61 @@ class FencedTest < ActiveSupport::TestCase
     [-> {}, ->(&work) { work.call(false) }, ->(&work) { work.call(nil) }].each do |lock|
       assert_raises(Fencedlock::NotAcquired) { hold(lock) { flunk } }
     end
+  end
+
+  test 'a lock may return its unlock function' do
+    mutex = Mutex.new
+    lock = -> { mutex.method(:unlock) if mutex.try_lock }
+    assert(hold(lock) { create('held') && mutex.locked? })
+    assert_raises(LOST) { hold(lock) { take_over && create('stale') } }
+    mutex.synchronize { assert_raises(Fencedlock::NotAcquired) { hold(lock) { flunk } } }
+    assert_raises(Fencedlock::NotAcquired) { hold(->(&work) { work }) { flunk } }
+    assert_equal ['held'], rows.map(&:first)
+  end
+
+  test 'an unlock function that fails rolls back only an open transaction' do
+    lock = -> { -> { raise IOError, 'expired' } }
+    hold(lock) { create('committed') }
+    assert_raises(IOError) { Item.transaction { hold(lock) { create('undone') } } }
+    assert_equal ['committed'], rows.map(&:first)
+  end
+
+  test 'every form of lock raises its own error for a busy lock' do
+    busy = IOError.new('busy')
+    object = Struct.new(:release) { define_method(:acquire) { raise busy } }.new
+    [object, -> { raise busy }, ->(&_work) { raise busy }].each do |lock|
+      assert_same busy, assert_raises(IOError) { hold(lock) { flunk } }
+    end
+  end
+
+  test 'an idle hold warns once' do
+    2.times { hold { nil } }
+    assert_equal 1, log.scan("fencedlock: no statement was checked in the hold of #{REPORT}. Its writes are not fenced").size
+  end
+
+  test 'with require_check, each idle hold fails' do
+    key
+    idle = [
+      -> { Thread.new { Item.connection_pool.with_connection { create('thread') } }.join },
+      -> { CacheRecord.connection.select_value('select 1') },
+      -> { hold_other { nil } },
+      -> { throw :early }
+    ]
+    idle.each { |work| assert_raises(IDLE) { catch(:early) { hold(require_check: true) { work.call } } } }
+    assert_raises(IDLE) { hold { items.count && hold(require_check: true) { nil } } }
+    assert_raises(IDLE) { hold(->(&work) { suppress(StandardError, &work) }, require_check: true) { nil } }
+    assert_raises(IOError) { hold(require_check: true) { raise IOError } }
+  end
+
+  test 'a read, a nested hold and a propagated thread satisfy require_check' do
+    key
+    works = [
+      -> { items.count },
+      -> { hold { items.count } },
+      -> { hold_other { items.count } },
+      -> { Thread.new(&Fencedlock.propagate { Item.connection_pool.with_connection { items.count } }).value }
+    ]
+    assert_equal([0] * 4, works.map { |work| hold(require_check: true) { work.call } })
   end
 
   test 'an error of the lock does not hide lost ownership, and is otherwise raised' do

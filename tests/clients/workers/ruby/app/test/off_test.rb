@@ -27,6 +27,18 @@ class OffTest < ActiveSupport::TestCase
     assert_equal ['retried'], items.pluck(:note)
   end
 
+  test 'check only runs its block, and no hold is idle' do
+    assert_equal(:done, hold { |fence| fence.check(->(_) { flunk }) { :done } })
+    assert_equal :done, hold(require_check: true) { :done }
+    assert_not_includes log, 'no statement was checked'
+  end
+
+  test 'the helper fails a check' do
+    Fencedlock::Testing.lose_ownership(REPORT) do
+      assert_raises(Fencedlock::LostOwnership) { hold { |fence| fence.check(->(_) { flunk }) { flunk } } }
+    end
+  end
+
   test 'the variable takes precedence over the Rails setting' do
     ENV['FENCEDLOCK_FENCING'] = 'on'
     assert_includes assert_raises(Fencedlock::Error) { hold { flunk } }.message, 'For tests and development, set FENCEDLOCK_FENCING=off'

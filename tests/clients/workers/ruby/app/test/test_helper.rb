@@ -18,3 +18,27 @@ module Holds
 
   def log = Rails.root.join("log/#{Rails.env}.log").read
 end
+
+# For the tests against a guarded database.
+module Guarded
+  include Holds
+
+  LOST = Fencedlock::LostOwnership
+  IDLE = Fencedlock::NothingChecked
+
+  # As in a request or job, the query cache is enabled.
+  def run = Rails.application.executor.wrap { super }
+
+  def rows = Item.uncached { items.order(:id).pluck(:note, :claim) }
+
+  def insert(note) = "insert into items (run, note) values ('#{key}', '#{note}')"
+
+  def elsewhere(&block) = Thread.new { ArchivedItem.connection_pool.with_connection(&block) }.value
+
+  def take_over
+    key
+    elsewhere { hold(database: ArchivedItem, &:claim) }
+  end
+
+  def hold_other(**options, &block) = Fencedlock.hold(REPORT, "#{key}2", FREE, **options, &block)
+end

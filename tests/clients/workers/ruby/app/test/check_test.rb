@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+require_relative 'test_helper'
+
+# `Hold#check` with a plain pg or mysql2 connection.
+class CheckTest < ActiveSupport::TestCase
+  include Guarded
+
+  setup do
+    config = Item.connection_db_config.configuration_hash
+    @driver = config[:adapter] == 'mysql2' ? Mysql2::Client.new(config) : PG.connect(ENV.fetch('SHOP_URL'))
+    @sql = @driver.method(:query)
+  end
+
+  teardown { @driver.close }
+
+  def transaction
+    @sql.call('begin')
+    yield.tap { @sql.call('commit') }
+  end
+
+  def write(fence, note) = fence.check(@sql) { @sql.call(insert(note)).then { fence.claim } }
+
+  test 'a write carries the claim, and the next user of the connection does not' do
+    claim = hold(require_check: true) { |fence| transaction { write(fence, 'held') } }
+    @sql.call(insert('web'))
+    assert_equal [['held', claim], ['web', '']], rows
+  end
+
+  test 'a stale write lands only without the check' do
+    hold do |fence|
+      take_over
+      assert_raises(LOST) { transaction { write(fence, 'stale') } }
+      @sql.call('rollback')
+      transaction { @sql.call(insert('unchecked')) }
+    end
+    assert_equal [['unchecked', '']], rows
+  end
+
+  test 'a refusal that is rescued lets nothing commit' do
+    fence = hold(&:itself)
+    take_over
+    transaction do
+      @sql.call(insert('before'))
+      assert_raises(LOST) { write(fence, 'stale') }
+      assert_raises(StandardError) { @sql.call(insert('after')) }
+    end
+    @sql.call(insert('web'))
+    assert_equal [['web', '']], rows
+  end
+
+  test 'it uses the claims of its hold in any thread' do
+    outer, fence = hold { |first| [first.claim, hold_other(&:itself)] }
+    Thread.new { transaction { write(fence, 'late') } }.join
+    assert_equal [[outer, fence.claim].sort], (rows.map { |_, claims| claims.split.sort })
+  end
+
+  test 'the check of another hold does not remove the claim' do
+    first = hold(&:itself)
+    second = hold_other(&:itself)
+    transaction { first.check(@sql) { write(second, 'both') && @sql.call(insert('first')) } }
+    assert_equal [true, true], (rows.map { |_, claims| claims.split.include?(first.claim) })
+  end
+
+  test 'a block that fails or is left early leaves no claim' do
+    hold do |fence|
+      transaction { assert_raises(IOError) { fence.check(@sql) { raise IOError } } }
+      @sql.call(insert('web'))
+      transaction { fence.check(@sql) { break } }
+      @sql.call(insert('web'))
+    end
+    assert_equal [['web', '']] * 2, rows
+  end
+
+  test 'it needs a transaction, a function and a block' do
+    hold do |fence|
+      assert_includes assert_raises(Fencedlock::Error) { write(fence, 'autocommit') }.message, 'check needs an open transaction'
+      assert_raises(ArgumentError) { fence.check(@driver) { flunk } }
+      assert_raises(ArgumentError) { fence.check(@sql) }
+    end
+    assert_empty rows
+  end
+end
