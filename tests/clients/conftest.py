@@ -1,16 +1,16 @@
 """The servers and workers are shared by all tests. Each test has a key of its own."""
 
 import functools
-import json
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import psycopg
 import pytest
 import servers
 from libraries import ALL, RELEASE, Libraries
+from servers import boundary
 from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, WORKER_OF, MySqlRun, Run, Session, integrations
 
 
@@ -18,19 +18,23 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "core: `make test` runs it with every integration, and also with the released libraries")
     config.addinivalue_line("markers", "everywhere: `make test` runs it with every integration")
     config.addinivalue_line("markers", "unreleased: it runs only with the current libraries")
+    config.addinivalue_line("markers", "released: it runs only with released libraries")
+    config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
     config.addinivalue_line("markers", "since_812825b: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
     config.addinivalue_line("markers", "on_mysql: it uses MySQL, although it is not in test_mysql.py")
 
 
-def access_of(item: pytest.Item) -> str | None:
-    return item.callspec.params.get("access") if hasattr(item, "callspec") else None
+def parameter(item: pytest.Item, name: str) -> str | None:
+    return item.callspec.params.get(name) if hasattr(item, "callspec") else None
 
 
 def is_selected(item: pytest.Item) -> bool:
     """The rule of README.md. A test that names its integrations runs with all of those."""
     marks = {mark.name for mark in item.iter_markers()}
-    access = access_of(item)
+    access, route, is_checked = parameter(item, "access"), parameter(item, "route"), parameter(item, "guard") == "checked"
+    if (is_checked and "triggers" in marks) or (route == "pgbouncer" and access in MYSQL_LANGUAGES) or ("released" in marks and not RELEASE):
+        return False
     if RELEASE == "5c6c9cb" and ("since_812825b" in marks or access not in (None, *integrations("in_5c6c9cb"))):
         return False
     if RELEASE:
@@ -38,7 +42,10 @@ def is_selected(item: pytest.Item) -> bool:
     if ALL or "slow" in marks:
         return ALL
     is_named = any("access" in mark.args[0] for mark in item.iter_markers("parametrize"))
-    return access is None or is_named or access in MAIN + MYSQL_MAIN or bool(marks & {"core", "everywhere"})
+    is_first = access is None or is_named or access in MAIN + MYSQL_MAIN
+    if is_checked and route == "pgbouncer":
+        return is_first and "core" in marks
+    return is_first or bool(marks & {"core", "everywhere"})
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -65,27 +72,28 @@ def postgres(directory: Path) -> Iterator[servers.Postgres]:
         yield server
 
 
+@contextmanager
+def scenarios_database(postgres: servers.Postgres, name: str) -> Iterator[psycopg.Connection]:
+    postgres.create(name)
+    with postgres.connect(name) as connection:
+        connection.execute((Path(__file__).parent / "schema.sql").read_text())
+        yield connection
+
+
 @pytest.fixture(scope="session")
 def database(postgres: servers.Postgres) -> Iterator[psycopg.Connection]:
-    postgres.create("scenarios")
-    with postgres.connect("scenarios") as connection:
-        connection.execute((Path(__file__).parent / "schema.sql").read_text())
+    with scenarios_database(postgres, "scenarios") as connection:
         for lock, patience, flag in [(REPORT, "2m", "--database-epochs"), (IMPATIENT, "1s", "--database-epochs"), (ORDERED, "2m", "--external-lock")]:
-            namespace, name = lock.split("/")
-            guard = {
-                "connection": {"secretKeyRef": {"name": "db", "key": "url"}},
-                "sharedTables": [{"schema": "public", "name": "items"}],
-                "writerRoles": ["shop"],
-                "sharedWith": ["shop"],
-                "patience": patience,
-            }
-            boundary = {
-                "apiVersion": "fencedlock.dev/v1alpha1",
-                "kind": "WriteBoundary",
-                "metadata": {"namespace": namespace, "name": name},
-                "spec": {"lockRef": {"name": name}, "type": "Postgres", "mode": "Enforce", "postgres": guard},
-            }
-            postgres.guard("scenarios", json.dumps(boundary), flag)
+            tables = [{"schema": "public", "name": "items"}]
+            postgres.guard("scenarios", boundary("Postgres", lock, sharedTables=tables, writerRoles=["shop"], sharedWith=["shop"], patience=patience), flag)
+        yield connection
+
+
+@pytest.fixture(scope="session")
+def checked_database(postgres: servers.Postgres) -> Iterator[psycopg.Connection]:
+    with scenarios_database(postgres, "checked") as connection:
+        for lock, patience in [(REPORT, "2m"), (IMPATIENT, "1s")]:
+            postgres.guard("checked", boundary("Postgres", lock, transactions={}, writerRoles=["shop"], patience=patience))
         yield connection
 
 
@@ -94,17 +102,19 @@ def mysql(directory: Path) -> Iterator[servers.MySql]:
     with servers.mysql(directory) as server:
         server.script((Path(__file__).parent / "schema-mysql.sql").read_text())
         for lock, tables in [(REPORT, ["items", "counters"]), (IMPATIENT, ["items"]), (LEADER, ["counters"])]:
-            namespace, name = lock.split("/")
-            guard = {
-                "connection": {"secretKeyRef": {"name": "db", "key": "url"}},
-                "sharedTables": [{"schema": "shop", "name": table} for table in tables],
-                "writerUsers": ["shop"],
-                "sharedWith": ["shop"],
-            }
-            spec = {"lockRef": {"name": name}, "type": "MySQL", "mode": "Enforce", "mysql": guard}
-            metadata = {"namespace": namespace, "name": name}
-            manifest = json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": metadata, "spec": spec})
+            manifest = boundary("MySQL", lock, sharedTables=[{"schema": "shop", "name": table} for table in tables], writerUsers=["shop"], sharedWith=["shop"])
             server.install(manifest) if lock == LEADER else server.guard(lock, manifest)
+        yield server
+
+
+@pytest.fixture(scope="session")
+def checked_mysql(directory: Path) -> Iterator[servers.MySql]:
+    """A lock's name is unique within a server, so these guards need one of their own."""
+    (directory / "checked").mkdir()
+    with servers.mysql(directory / "checked") as server:
+        server.script((Path(__file__).parent / "schema-mysql.sql").read_text())
+        for lock in [REPORT, IMPATIENT]:
+            server.guard(lock, boundary("MySQL", lock, transactions={}, writerUsers=["shop"]))
         yield server
 
 
@@ -127,10 +137,17 @@ def worker_port(libraries: Libraries, redis_ports: list[int]) -> Iterator[Callab
 
 
 @pytest.fixture
-def run(request: pytest.FixtureRequest, redis_ports: list[int]) -> Run:
-    if access_of(request.node) in MYSQL_LANGUAGES:
-        return MySqlRun(request.getfixturevalue("mysql"), redis_ports)
-    return Run(request.getfixturevalue("database"), redis_ports)
+def guard() -> str:
+    """The kind of guard: "triggers", or "checked" for guards with `transactions` and no tables."""
+    return "triggers"
+
+
+@pytest.fixture
+def run(request: pytest.FixtureRequest, guard: str, redis_ports: list[int]) -> Run:
+    prefix = "checked_" if guard == "checked" else ""
+    if parameter(request.node, "access") in MYSQL_LANGUAGES:
+        return MySqlRun(request.getfixturevalue(f"{prefix}mysql"), redis_ports)
+    return Run(request.getfixturevalue(f"{prefix}database"), redis_ports)
 
 
 @pytest.fixture(params=LANGUAGES)
@@ -150,11 +167,14 @@ def connect(
     """Opens sessions. With `single`, the pool and PgBouncer each have one connection."""
     with ExitStack() as stack:
 
-        def open_session(single: bool = False, port: int | None = None, database: str = "scenarios") -> Session:
+        def open_session(single: bool = False, port: int | None = None, database: str | None = None) -> Session:
             session = stack.enter_context(closing(Session(port or worker_port(WORKER_OF[access]))))
-            server = (pgbouncer, "single" if single else database) if route == "pgbouncer" else (postgres.port, database)
             if isinstance(run, MySqlRun):
                 server = run.server.port, "shop"
+            elif route == "pgbouncer" and single:
+                server = pgbouncer, "checked_single" if run.is_checked else "single"
+            else:
+                server = pgbouncer if route == "pgbouncer" else postgres.port, database or run.database.info.dbname
             session.ok("open", access, *server, 1 if single else 3, route)
             return session
 

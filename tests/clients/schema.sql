@@ -2,6 +2,8 @@
 create table items (id serial primary key, run text, note text, claim text default coalesce(current_setting('fencedlock.claim', true), ''));
 create index on items (run);
 
+create table counters (run text primary key, n int);
+
 -- Its trigger writes to items during COMMIT.
 create table deferred (run text);
 create function copy_deferred() returns trigger language plpgsql as $$

@@ -1,5 +1,6 @@
 """Private servers on the loopback address. None outlives the test process."""
 
+import json
 import os
 import re
 import shutil
@@ -57,6 +58,13 @@ def wait_for_port(port: int, child: subprocess.Popen[str]) -> None:
     eventually(f"port {port}", listens)
 
 
+def boundary(kind: str, lock: str, mode: str = "Enforce", **section: object) -> str:
+    """The manifest of a WriteBoundary with the name of its lock."""
+    namespace, name = lock.split("/")
+    spec = {"lockRef": {"name": name}, "type": kind, "mode": mode, kind.lower(): {"connection": {"secretKeyRef": {"name": "db", "key": "url"}}, **section}}
+    return json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"namespace": namespace, "name": name}, "spec": spec})
+
+
 class Postgres:
     """The role `shop` owns the databases. Passwords equal role names."""
 
@@ -95,13 +103,15 @@ def postgres(directory: Path) -> Iterator[Postgres]:
 
 @contextmanager
 def pgbouncer(directory: Path, server: Postgres) -> Iterator[int]:
-    """Transaction mode. All clients of the database `single` share one server connection."""
+    """Transaction mode. All clients of the database `single` or `checked_single` share one server connection."""
     port = free_port()
     (directory / "users.txt").write_text('"shop" "shop"\n')
     (directory / "pgbouncer.ini").write_text(f"""
 [databases]
 scenarios = host=127.0.0.1 port={server.port} pool_size=10
 single = host=127.0.0.1 port={server.port} dbname=scenarios pool_size=1
+checked = host=127.0.0.1 port={server.port} pool_size=10
+checked_single = host=127.0.0.1 port={server.port} dbname=checked pool_size=1
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = {port}
@@ -121,14 +131,18 @@ ignore_startup_parameters = extra_float_digits
 class MySql:
     """MariaDB, or the MySQL that MYSQL_SERVER names. The users `shop` and `stranger` each own the schema of their name. None has a password."""
 
+    # The template and the parameters of each.
     PROCEDURES = {
-        "ticket": "of_lock blob",
-        "take_key": "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4",
-        "extend_key": "of_lock blob, of_claim blob",
+        "ticket": ("ticket", "of_lock blob"),
+        "take_key": ("take", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4"),
+        "take_checked": ("take", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4"),
+        "extend_key": ("extend_key", "of_lock blob, of_claim blob"),
+        "enter": ("enter", "claims mediumblob"),
     }
 
     def __init__(self, port: int, socket_path: Path) -> None:
         self.port, self.socket_path = port, socket_path
+        self.is_checked = False
         self.script("".join(f"create user {name}; create schema {name}; grant all on {name}.* to {name};" for name in ["shop", "stranger"]))
         self.script("create user fencedlock")
 
@@ -157,6 +171,10 @@ class MySql:
         """Applies the set-up script, then lets `shop` take keys. That is the operator's part, which needs a control plane."""
         self.install(manifest, "--database-epochs")
         self.query(f"update fencedlock.guards set key_lock = lock_name, key_writers = '\\nshop\\n', take_timeout = {TIMEOUT} where lock_name = '{lock}'")
+        self.is_checked = "transactions" in json.loads(manifest)["spec"]["mysql"]
+        if self.is_checked:
+            self.query(f"update fencedlock.guards set key_writers = '\\0shop\\0' where lock_name = '{lock}'")
+            self.query(f"replace into fencedlock.check_modes select key_lock, id, true from fencedlock.guards where lock_name = '{lock}'")
         self.create_procedures()
 
     def create_procedures(self) -> None:
@@ -166,8 +184,9 @@ class MySql:
             "refuse_ticket": "signal sqlstate 'FL004' set mysql_errno = 30004, message_text = 'this ticket is outdated';",
             "slot": "cast(substring_index(substring_index(of_claim, '@', -1), '-', 1) as unsigned)",
         }
-        for name, parameters in self.PROCEDURES.items():
-            body = re.sub(r"@(\w+)@", lambda match: values[match[1]], (ROOT / f"crates/mysql/src/sql/{name}.sql").read_text())
+        for name, (template, parameters) in self.PROCEDURES.items():
+            values["is_take_key"] = str(name == "take_key")
+            body = re.sub(r"@(\w+)@", lambda match: values[match[1]], (ROOT / f"crates/mysql/src/sql/{template}.sql").read_text())
             self.query(f"create procedure if not exists fencedlock.{name}({parameters}) sql security definer {body}")
 
 

@@ -3,6 +3,8 @@
 import json
 import socket
 import uuid
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 import psycopg
@@ -34,6 +36,8 @@ MYSQL_MAIN = [access for language in languages().values() if language.is_main fo
 WORKER_OF = LANGUAGES | MYSQL_LANGUAGES | EMBEDDED_LANGUAGES
 # The values of `access` for a test that runs on both servers.
 EVERY_SERVER = [*LANGUAGES, *(pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES)]
+# The values of `guard` for a test that runs with and without triggers.
+EVERY_GUARD = ["triggers", pytest.param("checked", marks=pytest.mark.unreleased)]
 
 
 def message(name: str, **values: str) -> str:
@@ -84,13 +88,23 @@ class Run:
 
     SESSION_ID = "pg_backend_pid()"
     CLAIM = "coalesce(current_setting('fencedlock.claim', true), '')"
+    ENTER = "select fencedlock.enter(%s)"
     REFUSAL = "does not own its key"
     FAILURE, FAILURE_MESSAGE = "select 1 / 0", "division by zero"
 
     def __init__(self, database: psycopg.Connection, redis_ports: list[int]) -> None:
         self.key = uuid.uuid4().hex
         self.database = database
+        self.is_checked = database.info.dbname == "checked"
         self.redis = [redis.Redis("127.0.0.1", port) for port in redis_ports]
+
+    @property
+    def take_routine(self) -> str:
+        return "fencedlock.take_checked" if self.is_checked else "fencedlock.take_key"
+
+    def connect(self, user: str = "shop") -> psycopg.Connection:
+        """A new connection in autocommit mode, without the library."""
+        return psycopg.connect(self.database.info.dsn, user=user, password=user, autocommit=True)
 
     def insert(self, note: str) -> str:
         return f"insert into items (run, note) values ('{self.key}', '{note}')"
@@ -111,11 +125,42 @@ class Run:
         return self.database.execute("select note, claim from items where run = %s order by id", [self.key]).fetchall()
 
     def take_statement(self, name: str = REPORT) -> str:
-        return f"select fencedlock.take_key('{name}', fencedlock.ticket('{name}'), '{self.key}')"
+        return f"select {self.take_routine}('{name}', fencedlock.ticket('{name}'), '{self.key}')"
 
     def take(self, name: str = REPORT) -> str:
         """Takes the fence as a successor would."""
         return self.database.execute(self.take_statement(name)).fetchone()[0]
+
+    def take_concurrently(self) -> str:
+        """Like `take`, but the other methods work while it waits."""
+        with self.connect() as connection:
+            return connection.execute(self.take_statement()).fetchone()[0]
+
+    def lock_waits(self) -> int:
+        """A number that rises when a statement with this run's key begins to wait for a lock."""
+        return self.database.execute("select from pg_stat_activity where wait_event_type = 'Lock' and strpos(query, %s) > 0", [self.key]).rowcount
+
+    def read_committed(self) -> AbstractContextManager[None]:
+        """Makes READ COMMITTED the default of new connections."""
+        return nullcontext()
+
+    @contextmanager
+    def without_checked_transactions(self, routines: tuple[str, ...] = ("take_checked", "enter")) -> Iterator[None]:
+        """Removes the routines that released guards lack."""
+        with self.connect("postgres") as admin:
+            admin.execute(";".join(f"alter function fencedlock.{name} rename to hidden_{name}" for name in routines))
+            try:
+                yield
+            finally:
+                admin.execute(";".join(f"drop function if exists fencedlock.{name}; alter function fencedlock.hidden_{name} rename to {name}" for name in routines))
+
+    @contextmanager
+    def failing_enter(self, text: str) -> Iterator[None]:
+        """Makes `enter` fail with an error that is no refusal."""
+        with self.without_checked_transactions(("enter",)), self.connect("postgres") as admin:
+            admin.execute(f"create function fencedlock.enter(text) returns void language plpgsql as $$ begin raise '{text}'; end $$")
+            admin.execute("grant execute on function fencedlock.enter to shop")
+            yield
 
     def is_current(self, claim: str) -> bool:
         try:
@@ -142,13 +187,20 @@ class MySqlRun(Run):
 
     SESSION_ID = "connection_id()"
     CLAIM = "coalesce(convert(@fencedlock_claim using utf8mb4), '')"
+    ENTER = "call fencedlock.enter(%s)"
     REFUSAL = "is not from the owner"
     FAILURE, FAILURE_MESSAGE = "select * from missing", "doesn't exist"
 
     def __init__(self, server: MySql, redis_ports: list[int]) -> None:
         self.key = uuid.uuid4().hex
         self.server = server
+        self.is_checked = server.is_checked
         self.redis = [redis.Redis("127.0.0.1", port) for port in redis_ports]
+
+    def connect(self, user: str = "shop") -> pymysql.Connection:
+        connection = self.server.connect(user)
+        connection.select_db("shop")
+        return connection
 
     def writes(self, access: str) -> list[tuple[str, ...]]:
         return [("exec", self.insert("exec")), ("query", f"call add_item('{self.key}', 'query')"), ("batch", self.insert("batch"))]
@@ -162,7 +214,36 @@ class MySqlRun(Run):
 
     def take(self, name: str = REPORT) -> str:
         ((ticket,),) = self.server.query(f"call fencedlock.ticket('{name}')", "shop")
-        return self.server.query(f"call fencedlock.take_key('{name}', {ticket}, '{self.key}')", "shop")[0][0]
+        return self.server.query(f"call {self.take_routine}('{name}', {ticket}, '{self.key}')", "shop")[0][0]
+
+    take_concurrently = take
+
+    def lock_waits(self) -> int:
+        return int(self.server.query("show global status like 'Innodb_row_lock_waits'")[0][1])
+
+    @contextmanager
+    def read_committed(self) -> Iterator[None]:
+        self.server.query("set global transaction isolation level read committed")
+        try:
+            yield
+        finally:
+            self.server.query("set global transaction isolation level repeatable read")
+
+    @contextmanager
+    def without_checked_transactions(self, routines: tuple[str, ...] = ("take_checked", "enter")) -> Iterator[None]:
+        drop = ";".join(f"drop procedure if exists fencedlock.{name}" for name in routines)
+        self.server.script(drop)
+        try:
+            yield
+        finally:
+            self.server.script(drop)
+            self.server.create_procedures()
+
+    @contextmanager
+    def failing_enter(self, text: str) -> Iterator[None]:
+        with self.without_checked_transactions(("enter",)):
+            self.server.query(f"create procedure fencedlock.enter(claims blob) signal sqlstate '45000' set message_text = '{text}'")
+            yield
 
     def is_current(self, claim: str) -> bool:
         try:

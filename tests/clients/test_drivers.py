@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from libraries import Libraries
-from session import REPORT, Run, Session
+from session import EVERY_GUARD, REPORT, Run, Session
 
 pytestmark = pytest.mark.parametrize("route", ["direct"])
 
@@ -13,6 +13,7 @@ pytestmark = pytest.mark.parametrize("route", ["direct"])
     ("access", "command"),
     [("psycopg", "pipeline"), ("psycopg", "stream"), ("psycopg-async", "stream"), ("jdbc", "fetch"), ("jdbc", "metadata"), ("pgx", "savepoint")],
 )
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 def test_other_ways_to_run_a_statement(worker: Session, run: Run, command: str) -> None:
     claim = worker.ok("hold", "redis", REPORT, run.key)
     statement = f"insert into items (run, note) select '{run.key}', 'row' from generate_series(1, 3) returning note"
@@ -54,6 +55,7 @@ def test_an_unfenced_set_up_is_rejected(worker: Session, access: str) -> None:
 
 @pytest.mark.parametrize("access", ["jdbc"])
 class TestJdbc:
+    @pytest.mark.parametrize("guard", EVERY_GUARD)
     def test_a_batch_keeps_the_claim_under_which_it_was_filled(self, worker: Session, run: Run) -> None:
         worker.ok("prepare", run.insert("queued"))
         for next_hold in [False, True]:
@@ -66,6 +68,7 @@ class TestJdbc:
         worker.ok("execute-batch")
         assert run.rows() == [("queued", claim)]
 
+    @pytest.mark.parametrize("guard", EVERY_GUARD)
     def test_an_updatable_result_set_carries_the_claim(self, worker: Session, run: Run) -> None:
         claim = worker.ok("hold", "redis", REPORT, run.key)
         worker.ok("insert-row", run.key)

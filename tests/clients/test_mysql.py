@@ -10,7 +10,7 @@ import pytest
 import test_scenarios as shared
 from libraries import RELEASE, Libraries
 from servers import MySql, eventually
-from session import LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
+from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
 from test_scenarios import Connect, hold
 
 each_language = pytest.mark.parametrize("access", MYSQL_MAIN)
@@ -27,6 +27,16 @@ def access(request: pytest.FixtureRequest) -> str:
 @pytest.fixture
 def route() -> str:
     return "direct"
+
+
+@pytest.fixture(params=EVERY_GUARD)
+def guard(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture
+def mysql(request: pytest.FixtureRequest, guard: str) -> MySql:
+    return request.getfixturevalue("checked_mysql" if guard == "checked" else "mysql")
 
 
 @pytest.fixture
@@ -63,6 +73,7 @@ test_a_prepared_statement_carries_the_claim_of_each_execution = shared.test_a_pr
 test_a_task_keeps_the_claim_after_the_hold = shared.test_a_task_keeps_the_claim_after_the_hold
 test_a_task_that_holds_the_key_later_acquires_the_lock_itself = shared.test_a_task_that_holds_the_key_later_acquires_the_lock_itself
 test_a_task_cannot_renew_the_claim_of_a_running_hold = shared.test_a_task_cannot_renew_the_claim_of_a_running_hold
+test_a_released_library_gets_no_key_that_it_would_not_check = shared.test_a_released_library_gets_no_key_that_it_would_not_check
 
 
 def unguarded_insert(run: MySqlRun) -> str:
@@ -73,11 +84,7 @@ def unguarded_rows(run: MySqlRun) -> int:
     return len(run.server.query(f"select 1 from shop.unguarded where run = '{run.key}'"))
 
 
-def lock_waits(mysql: MySql) -> int:
-    """The number of waits that have begun since the server started."""
-    return int(mysql.query("show global status like 'Innodb_row_lock_waits'")[0][1])
-
-
+@pytest.mark.triggers
 def test_a_claim_that_is_set_without_the_library_leaks(connect: Connect, run: MySqlRun) -> None:
     """The defect twin: neither the server, the driver nor the pool removes the variable."""
     worker, claim = connect(single=True), run.take()
@@ -89,6 +96,7 @@ def test_a_claim_that_is_set_without_the_library_leaks(connect: Connect, run: My
 
 
 @pytest.mark.core
+@pytest.mark.triggers
 def test_a_refusal_aborts_its_transaction(connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)
     hold(worker, run)
@@ -104,6 +112,7 @@ def test_a_refusal_aborts_its_transaction(connect: Connect, run: MySqlRun) -> No
     assert (run.rows(), unguarded_rows(run)) == ([("web", "")], 0)
 
 
+@pytest.mark.triggers
 def test_a_refused_transaction_commits_without_the_library(run: MySqlRun, mysql: MySql) -> None:
     """The defect twin."""
     with mysql.connect("shop") as connection, connection.cursor() as cursor:
@@ -118,6 +127,7 @@ def test_a_refused_transaction_commits_without_the_library(run: MySqlRun, mysql:
     assert unguarded_rows(run) == 1
 
 
+@pytest.mark.triggers
 def test_a_refusal_after_a_first_result_aborts_its_transaction(worker: Session, run: MySqlRun, access: str) -> None:
     claim = hold(worker, run)
     call = f"call add_item_between_results('{run.key}')"
@@ -131,14 +141,14 @@ def test_a_refusal_after_a_first_result_aborts_its_transaction(worker: Session, 
     assert (run.rows(), unguarded_rows(run)) == ([("between", claim)], 0)
 
 
-def test_a_stall_inside_a_transaction_ends_it(worker: Session, run: MySqlRun, mysql: MySql) -> None:
+def test_a_stall_inside_a_transaction_ends_it(worker: Session, run: MySqlRun) -> None:
     hold(worker, run)
     worker.ok("begin")
     worker.ok("exec", run.insert("uncommitted"))
-    stalled, waits = run.session_id(worker), lock_waits(mysql)
+    stalled, waits = run.session_id(worker), run.lock_waits()
     with ThreadPoolExecutor() as threads:
         successor = threads.submit(run.take)
-        eventually("the take to wait", lambda: lock_waits(mysql) > waits)
+        eventually("the take to wait", lambda: run.lock_waits() > waits)
         # As the operator does after `patience`.
         run.terminate(stalled)
     assert run.is_current(successor.result())
@@ -154,9 +164,9 @@ def test_an_interrupted_statement_leaves_no_claim(connect: Connect, run: MySqlRu
     with mysql.connect() as blocker, blocker.cursor() as cursor:
         blocker.begin()
         cursor.execute(unguarded_insert(run))
-        waits = lock_waits(mysql)
+        waits = run.lock_waits()
         worker.send("exec-until-cancelled" if access == "sql-mysql" else "exec", f"delete from unguarded where run = '{run.key}'")
-        eventually("the statement to wait", lambda: lock_waits(mysql) > waits)
+        eventually("the statement to wait", lambda: run.lock_waits() > waits)
         if access == "sql-mysql":
             worker.send("cancel")
         else:
@@ -195,6 +205,7 @@ def assert_refused_for_its_snapshot(worker: Session, *command: str) -> None:
 
 
 @pytest.mark.core
+@pytest.mark.triggers
 def test_a_snapshot_from_before_the_hold_loses_no_update(worker: Session, run: MySqlRun) -> None:
     begin_and_read(worker, run, "repeatable read")
     worker.ok("exec", unguarded_insert(run))
@@ -259,6 +270,7 @@ def test_a_take_leaves_no_snapshot_on_its_connection(connect: Connect, run: MySq
 
 @pytest.mark.parametrize("access", ["sqlalchemy-pymysql", "jdbc-mariadb", "sql-mysql"])
 @pytest.mark.skipif(RELEASE == "5c6c9cb", reason="its workers cannot receive a claim while they run")
+@pytest.mark.triggers
 def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: MySqlRun, access: str, mysql: MySql) -> None:
     epoch = mysql.epoch(LEADER) + 2
     previous, claim = f"{LEADER}={epoch - 1}@previous", f"{LEADER}={epoch}@worker"
@@ -279,6 +291,7 @@ def test_a_snapshot_from_before_a_grant_loses_no_update(worker: Session, run: My
 
 @pytest.mark.parametrize("access", ["pymysql", "sql-mysql"])
 @pytest.mark.skipif(RELEASE == "5c6c9cb", reason="its workers cannot receive a claim while they run")
+@pytest.mark.triggers
 def test_a_snapshot_that_sql_text_began_is_refused(connect: Connect, run: MySqlRun) -> None:
     worker = connect(single=True)
     worker.ok("exec", "set session transaction isolation level repeatable read")
@@ -289,6 +302,7 @@ def test_a_snapshot_that_sql_text_began_is_refused(connect: Connect, run: MySqlR
 
 
 @pytest.mark.skipif("MYSQL_SERVER" in os.environ, reason="only MariaDB has innodb_snapshot_isolation")
+@pytest.mark.triggers
 def test_a_snapshot_from_before_the_takeover_is_lost_ownership(connect: Connect, run: MySqlRun, mysql: MySql) -> None:
     worker = connect(single=True)
     hold(worker, run)
@@ -305,6 +319,7 @@ def test_a_snapshot_from_before_the_takeover_is_lost_ownership(connect: Connect,
 
 
 @pytest.mark.parametrize("overtaken", [False, True], ids=["by a late take", "by a successor"])
+@pytest.mark.triggers
 def test_a_take_that_loses_a_race(worker: Session, run: MySqlRun, mysql: MySql, overtaken: bool) -> None:
     """A former owner's open transaction holds up the rival's take, and then the worker's."""
     with ThreadPoolExecutor() as threads, mysql.connect("shop") as former, former.cursor() as cursor:
@@ -312,11 +327,11 @@ def test_a_take_that_loses_a_race(worker: Session, run: MySqlRun, mysql: MySql, 
         cursor.execute("set @fencedlock_claim = %s", [run.take()])
         former.begin()
         cursor.execute(run.insert("former"))
-        waits = lock_waits(mysql)
+        waits = run.lock_waits()
         rival = threads.submit(run.take)
-        eventually("the rival's take to wait", lambda: lock_waits(mysql) > waits)
+        eventually("the rival's take to wait", lambda: run.lock_waits() > waits)
         worker.send("hold", "redis", REPORT, run.key)
-        eventually("the worker's take to wait", lambda: lock_waits(mysql) > waits + 1)
+        eventually("the worker's take to wait", lambda: run.lock_waits() > waits + 1)
         if overtaken:
             server = run.redis[0]
             kind = server.type(run.key)
@@ -338,6 +353,7 @@ def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: 
     worker.lost("extend")
 
 
+@pytest.mark.triggers
 def test_what_cannot_be_fenced_is_reported_before_the_lock_is_acquired(connect: Connect, run: MySqlRun, mysql: MySql) -> None:
     worker = connect()
     assert "apply its WriteBoundary" in connect(database="stranger").expect("error", "hold", "redis", REPORT, run.key)
@@ -365,6 +381,7 @@ def test_the_claim_of_fencedlock_run_reaches_every_thread(connect: Connect, run:
 
 
 @pytest.mark.parametrize("access", ["pymysql"])
+@pytest.mark.triggers
 def test_an_unfenced_set_up_is_rejected(worker: Session) -> None:
     assert "fencedlock.mysql.install" in worker.expect("error", "unfenced")
 

@@ -1,7 +1,6 @@
 """FENCEDLOCK_FENCING=off keeps the application's lock on any database, unless the lock has an enforcing guard there."""
 
 import functools
-import json
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -22,14 +21,8 @@ with_embedded = pytest.mark.parametrize("access", [*EVERY_SERVER, *EMBEDDED_LANG
 
 
 def boundary(kind: str, name: str, schema: str, writer: str) -> str:
-    guard = {
-        "connection": {"secretKeyRef": {"name": "db", "key": "url"}},
-        "sharedTables": [{"schema": schema, "name": "items"}],
-        "writerRoles" if kind == "Postgres" else "writerUsers": [writer],
-        "sharedWith": [writer],
-    }
-    spec = {"lockRef": {"name": name}, "type": kind, "mode": MODES[name], kind.lower(): guard}
-    return json.dumps({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "WriteBoundary", "metadata": {"namespace": "test", "name": name}, "spec": spec})
+    writers = {"writerRoles" if kind == "Postgres" else "writerUsers": [writer], "sharedWith": [writer]}
+    return servers.boundary(kind, f"test/{name}", MODES[name], sharedTables=[{"schema": schema, "name": "items"}], **writers)
 
 
 @pytest.fixture(scope="module")
@@ -173,6 +166,13 @@ def test_a_former_owner_writes_if_the_check_misses_the_guard(open_off: Open, run
     current.ok("hold", "redis", "test/disguised", run.key)
     former.ok("exec", run.insert("stale"))
     assert count(current, run) == 1
+
+
+@pytest.mark.unreleased
+@pytest.mark.parametrize(("guard", "route"), [("checked", "direct")])
+def test_a_guard_without_triggers_fails_the_hold(connect: Open, run: Run, access: str, off_worker: Callable[[str], int]) -> None:
+    worker = connect(port=off_worker(WORKER_OF[access]))
+    assert message("off_refused", lock=REPORT) in worker.expect("error", "hold", "redis", REPORT, run.key)
 
 
 @pytest.mark.parametrize("database", ["observed", "opened"])

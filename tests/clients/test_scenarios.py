@@ -1,14 +1,18 @@
-"""What every database integration of every library must do, directly and behind PgBouncer."""
+"""What every database integration of every library must do, directly and behind PgBouncer, with and without triggers."""
 
 from collections.abc import Callable
 
 import pytest
 from libraries import RELEASE, Libraries, languages
-from servers import Postgres
-from session import IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session
+from session import EVERY_GUARD, IMPATIENT, LANGUAGES, MAIN, ORDERED, REPORT, Run, Session
 
 Connect = Callable[..., Session]
 direct = pytest.mark.parametrize("route", ["direct"])
+
+
+@pytest.fixture(params=EVERY_GUARD)
+def guard(request: pytest.FixtureRequest) -> str:
+    return request.param
 
 
 def hold(session: Session, run: Run, name: str = REPORT) -> str:
@@ -24,9 +28,7 @@ def test_a_stalled_worker_is_refused_after_a_takeover(connect: Connect, run: Run
     current = hold(second, run)
     for command in run.writes(access):
         assert run.REFUSAL in first.lost(*command)
-    first.ok("begin")
-    first.lost("exec", run.insert("in a transaction"))
-    first.ok("rollback")
+    first.lost_in_transaction("exec", run.insert("in a transaction"))
     first.ok("end")
     assert run.is_locked(), "the former owner must not release its successor's lock"
     second.ok("exec", run.insert("after"))
@@ -126,6 +128,7 @@ def test_nested_holds_send_all_claims(worker: Session, run: Run) -> None:
     worker.lost("exec", run.insert("the outer claim is stale"))
 
 
+@pytest.mark.triggers
 def test_a_rollback_to_a_savepoint_from_before_the_hold_keeps_the_claim(worker: Session, run: Run) -> None:
     worker.ok("begin")
     worker.ok("exec", "savepoint early")
@@ -137,6 +140,7 @@ def test_a_rollback_to_a_savepoint_from_before_the_hold_keeps_the_claim(worker: 
     worker.lost("exec", run.insert("stale"))
 
 
+@pytest.mark.triggers
 def test_a_transaction_that_outlives_its_hold_is_still_checked(worker: Session, run: Run) -> None:
     """An ORM writes its changes at COMMIT."""
     worker.ok("begin")
@@ -176,6 +180,7 @@ def hold_two_keys(worker: Session, run: Run, statement: str, is_taken_over: bool
 @pytest.mark.everywhere
 @pytest.mark.since_812825b
 @direct
+@pytest.mark.triggers
 def test_a_commit_carries_the_claims_of_all_its_holds(worker: Session, run: Run, access: str) -> None:
     statement = f"insert into deferred values ('{run.key}')"
     hold_two_keys(worker, run, statement, is_taken_over=True)
@@ -187,6 +192,7 @@ def test_a_commit_carries_the_claims_of_all_its_holds(worker: Session, run: Run,
 
 
 @pytest.mark.since_812825b
+@pytest.mark.triggers
 def test_a_late_flush_carries_the_claims_of_all_its_holds(worker: Session, run: Run) -> None:
     hold_two_keys(worker, run, "select 1", is_taken_over=True)
     worker.lost("exec", run.insert("flushed late"))
@@ -215,6 +221,7 @@ def test_a_hold_that_begins_with_a_setting_adds_its_claim(worker: Session, run: 
 @direct
 @pytest.mark.since_812825b
 @pytest.mark.parametrize("access", ["jdbc"])
+@pytest.mark.triggers
 def test_a_late_copy_carries_the_claims_of_all_its_holds(worker: Session, run: Run) -> None:
     hold_two_keys(worker, run, "select 1", is_taken_over=True)
     outcome, value = worker.attempt("copy", run.key, "copied late")
@@ -225,6 +232,7 @@ def test_a_late_copy_carries_the_claims_of_all_its_holds(worker: Session, run: R
 @direct
 @pytest.mark.since_812825b
 @pytest.mark.parametrize("access", ["jdbc"])
+@pytest.mark.triggers
 def test_a_commit_in_sql_text_ends_the_claims_of_all_holds(worker: Session, run: Run) -> None:
     hold_two_keys(worker, run, "select 1", is_taken_over=False)
     worker.ok("exec", "commit")
@@ -280,6 +288,7 @@ def test_the_stale_transaction_commits_if_the_release_hides_its_failure(worker: 
     assert [note for note, _ in run.rows()] == ["stale"]
 
 
+@pytest.mark.triggers
 def test_a_failed_release_hides_no_error_of_the_block(worker: Session, run: Run) -> None:
     for outcome, statement, text in [("error", run.FAILURE, run.FAILURE_MESSAGE), ("lost", run.insert("stale"), run.REFUSAL)]:
         worker.ok("begin")
@@ -371,7 +380,8 @@ def test_sql_that_would_drop_the_claim_is_rejected(worker: Session, run: Run, ac
     for statement in [*controls, *(f"{ending}; {stale}" for ending in endings)]:
         assert "transaction API" in worker.expect("error", "exec", statement)
     # These integrations prepare each statement, so the server accepts only one.
-    outcome, text = ("error", "multiple commands") if "asyncpg" in access else ("lost", run.REFUSAL)
+    is_prepared_first = "sqlalchemy-asyncpg" in access or (access == "asyncpg" and not run.is_checked)
+    outcome, text = ("error", "multiple commands") if is_prepared_first else ("lost", run.REFUSAL)
     assert text in worker.expect(outcome, "exec", f"create index on deferred (run); {stale}")
     assert run.rows() == []
 
@@ -424,18 +434,18 @@ def test_maintenance_and_isolation_levels_work_inside_a_hold(worker: Session, ru
 
 @direct
 def test_a_take_ignores_the_default_isolation_level(connect: Connect, run: Run) -> None:
-    run.database.execute("alter database scenarios set default_transaction_isolation = serializable")
+    run.database.execute(f"alter database {run.database.info.dbname} set default_transaction_isolation = serializable")
     try:
         worker = connect(single=True)
         assert run.is_current(hold(worker, run))
     finally:
-        run.database.execute("alter database scenarios reset default_transaction_isolation")
+        run.database.execute(f"alter database {run.database.info.dbname} reset default_transaction_isolation")
 
 
 @pytest.mark.core
-def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: Run, postgres: Postgres) -> None:
+def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: Run) -> None:
     epoch = hold(worker, run).partition("=")[2].partition("@")[0]
-    with postgres.connect("scenarios", "postgres") as admin:
+    with run.connect("postgres") as admin:
         tables = admin.execute("select attrelid::regclass::text from pg_attribute where attname = 'extended_at'").fetchall()
 
         def extensions() -> int:
@@ -449,6 +459,7 @@ def test_extend_restarts_the_retention_of_a_current_claim(worker: Session, run: 
 
 
 @pytest.mark.core
+@pytest.mark.triggers
 def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> None:
     first, second = connect(), connect()
     former = first.ok("hold", "ordered", ORDERED, run.key)
@@ -462,7 +473,17 @@ def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> 
     assert run.rows() == [("before", former), ("after", current)]
 
 
+@pytest.mark.core
+@pytest.mark.released
 @direct
+@pytest.mark.parametrize("guard", ["checked"])
+def test_a_released_library_gets_no_key_that_it_would_not_check(worker: Session, run: Run) -> None:
+    assert "upgrade" in worker.expect("error", "hold", "redis", REPORT, run.key)
+    assert not run.is_locked()
+
+
+@direct
+@pytest.mark.triggers
 def test_a_missing_guard_is_reported_before_the_lock_is_acquired(connect: Connect, run: Run) -> None:
     assert "apply its WriteBoundary" in connect(database="postgres").expect("error", "hold", "redis", REPORT, run.key)
     assert "issues no epochs" in connect().expect("error", "hold", "redis", "test/misspelled", run.key)

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 from libraries import ALL, languages
-from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
+from session import EVERY_GUARD, LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
 from test_scenarios import Connect
 
 pytestmark = [pytest.mark.unreleased, pytest.mark.everywhere]
@@ -50,6 +50,7 @@ def write_twice(session: Session, statement: str) -> None:
     session.ok("commit")
 
 
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize(("access", "route"), CASES)
 def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Session], run: Run, access: str) -> None:
     """A bystander's note is the claim that its row must arrive with."""
