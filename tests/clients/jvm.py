@@ -23,6 +23,11 @@ def join(*entries: object) -> str:
     return ":".join(map(str, entries))
 
 
+def plain_sources() -> list[Path]:
+    """The worker and the cases that need neither Spring Boot nor a later Java than 8."""
+    return [source for source in (WORKERS / "java").glob("*.java") if source.stem not in ("SpringWorker", "JtaCases")]
+
+
 def spring_worker(version: int, libraries: Libraries) -> tuple[object, ...]:
     classes = libraries.directory / f"spring-boot{version}"
     # Without a configuration, Logback would print every debug message.
@@ -36,7 +41,7 @@ def old_worker(version: int, libraries: Libraries) -> tuple[object, ...]:
     classes, jars = libraries.directory / f"java{version}", join(libraries.jar, CLIENTS / "java8/lib/*")
     prefix = run("bash", "-c", f". hack/lib.sh && conda_prefix openjdk={version}", cwd=ROOT).strip()
     classes.mkdir()
-    run(f"{prefix}/bin/javac", *JAVAC[1:], "-encoding", "UTF-8", "-cp", jars, "-d", classes, WORKERS / "java/Worker.java")
+    run(f"{prefix}/bin/javac", *JAVAC[1:], "-encoding", "UTF-8", "-cp", jars, "-d", classes, *plain_sources())
     # Java 8 reads the environment in this encoding.
     return f"{prefix}/bin/java", *JAVA[1:], "-Dfile.encoding=UTF-8", "-cp", join(classes, jars), "Worker"
 

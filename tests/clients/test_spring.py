@@ -83,16 +83,16 @@ def test_the_other_ways_to_wait(start: Callable[..., Session], run: Run, lock: s
     assert_fenced(start(), run, lock)
 
 
-@pytest.mark.parametrize(("lock", "outcome"), [("shedlock", "lost"), ("redis", "lost"), ("registry", "lost"), ("row", "ok")])
-def test_a_transaction_around_the_hold_keeps_its_claim(start: Callable[..., Session], run: Run, lock: str, outcome: str) -> None:
-    """JPA may send nothing until the commit. The lock row is the defect twin: it is held without the starter's beans."""
-    worker = start()
+@pytest.mark.parametrize(("lock", "profile"), [("shedlock", "default"), ("redis", "default"), ("registry", "default"), ("unlock", "default"), ("unlock", "wrapped")])
+def test_a_transaction_around_the_hold_keeps_its_claim(start: Callable[..., Session], run: Run, lock: str, profile: str) -> None:
+    """JPA may send nothing until the commit. `unlock` is held with the bean Fences, and `wrapped` borrows no connection before that."""
+    worker = start(f"spring.profiles.active: {profile}")
     worker.ok("spring-begin")
     worker.ok("hold", lock, REPORT, run.key)
     worker.ok("end")
     assert not run.is_locked()
     run.take()
-    worker.expect(outcome, "exec-on", "dataSource", run.insert("flushed late"))
+    worker.lost("exec-on", "wrapped" if profile == "wrapped" else "dataSource", run.insert("flushed late"))
     worker.ok("spring-rollback")
     worker.ok("exec", run.insert("web"))
     assert run.rows() == [("web", "")]
@@ -128,10 +128,20 @@ def test_every_data_source_of_the_database_carries_the_claim(start: Callable[...
     assert run.rows() == [("second pool", claim)]
 
 
+@each_lock
+def test_the_property_makes_an_idle_hold_fail(start: Callable[..., Session], run: Run, lock: str) -> None:
+    worker = start("fencedlock.require-check: true")
+    worker.ok("hold", lock, REPORT, run.key)
+    assert "NothingCheckedException" in worker.expect("error", "end")
+    assert not run.is_locked()
+    assert_fenced(worker, run, lock)
+
+
 def test_a_wrong_property_stops_the_start(start: Callable[..., Session]) -> None:
     for value in ["", "report", "a/b/c"]:
         start(f"fencedlock.lock: {value}", failure="set the property fencedlock.lock to the NAMESPACE/NAME")
     start("fencedlock.fencing: none", failure='must be on or off, not "none"')
+    start("fencedlock.require-check: always", failure='to true or false, not "always"')
 
 
 @pytest.mark.parametrize("off", ["off", '"off"'], ids=["a boolean in YAML", "a string"])

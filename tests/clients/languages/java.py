@@ -1,12 +1,12 @@
-from jvm import JAVAC, join, spring_jars
-from libraries import JARS, JAVA, RELEASE, WORKERS, Language, Libraries
+from jvm import JAVAC, join, plain_sources, spring_jars
+from libraries import JARS, JAVA, RELEASE, Language, Libraries
 from servers import run
 
 
 def command(libraries: Libraries) -> tuple[object, ...]:
     classes = libraries.directory / "classes"
     h2 = [] if RELEASE == "5c6c9cb" else [jar for jar in spring_jars(4) if jar.name.startswith("h2-")]
-    run(*JAVAC, "-cp", join(libraries.jar, JARS), "-d", classes, WORKERS / "java/Worker.java")
+    run(*JAVAC, "-cp", join(libraries.jar, JARS), "-d", classes, *plain_sources())
     return *JAVA, "-cp", join(classes, libraries.jar, JARS, *h2), "Worker"
 
 

@@ -218,6 +218,7 @@ public final class SpringWorker extends Worker {
             case "redis-waiting" -> context.getBean(FencedRedisson.class).hold(key);
             case "registry" -> context.getBean(FencedLockRegistry.class).hold(key, Duration.ZERO);
             case "registry-waiting" -> context.getBean(FencedLockRegistry.class).hold(key);
+            case "unlock" -> fences.hold(name, key, () -> () -> {});
             case "shedlock" -> holdShedLock(context.getBean(LockProvider.class), key);
             default -> super.hold(kind, name, key);
         };

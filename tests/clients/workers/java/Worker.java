@@ -174,6 +174,9 @@ public class Worker {
                 url = url(words);
                 open(url, Integer.parseInt(words[4]), Arrays.asList(words).subList(6, words.length));
                 return url.startsWith("jdbc:h2") ? execute("create table items (run varchar(64), note varchar(64))") : null;
+            case "case":
+                Cases.run(words[6], words[7], url(words), words[4]);
+                return null;
             case "hold":
                 holds.push(hold(words[1], words[2], words[3]));
                 return Fence.current().map(Fence::claim).orElse("not fenced");

@@ -11,7 +11,6 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.stream.Collectors;
 
 /** A claim in use. Until it is closed, the statements that its thread runs through a {@link FencedDataSource} carry the claim. */
 public final class Fence implements AutoCloseable {
@@ -41,25 +40,30 @@ public final class Fence implements AutoCloseable {
         }
     }
 
+    /** What closing a fence does, apart from removing its claim from the thread. */
+    interface Ending {
+        void run(boolean hasFailed);
+    }
+
     private final String claim;
     /** Null for a claim that was obtained elsewhere. */
     private final Hold hold;
-    private final Runnable release;
+    private final Ending ending;
     /** The thread that may re-enter the hold. Null if this fence can outlive the lock. */
     private final Thread owner;
     /** Kept so that another thread can close this fence. */
     private final List<Fence> siblings = CURRENT.get();
     private final AtomicBoolean closed = new AtomicBoolean();
 
-    Fence(String claim, Hold hold, Runnable release) {
-        this(claim, hold, release, Thread.currentThread());
+    Fence(String claim, Hold hold, Ending ending) {
+        this(claim, hold, ending, Thread.currentThread());
     }
 
-    private Fence(String claim, Hold hold, Runnable release, Thread owner) {
+    private Fence(String claim, Hold hold, Ending ending, Thread owner) {
         this.owner = owner;
         this.claim = claim;
         this.hold = hold;
-        this.release = release;
+        this.ending = ending;
         siblings.add(this);
     }
 
@@ -68,7 +72,7 @@ public final class Fence implements AutoCloseable {
         if (!claim.contains("=")) {
             throw new IllegalArgumentException("\"" + claim + "\" is not a claim: expected namespace/lock=epoch@holder");
         }
-        return new Fence(claim, null, () -> {});
+        return new Fence(claim, null, hasFailed -> {});
     }
 
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
@@ -119,13 +123,50 @@ public final class Fence implements AutoCloseable {
     }
 
     /**
+     * Checks the open transaction of a driver that does not use a {@link FencedDataSource}, on PostgreSQL. Call it before the transaction's first
+     * statement, and again after a rollback to an earlier savepoint. Any thread may call it, also after the hold.
+     *
+     * @param sql runs one statement in that transaction
+     * @throws LostOwnershipException if the guard refuses the transaction
+     */
+    public void check(SqlRunner sql) throws SQLException {
+        transactionOf(sql).check();
+    }
+
+    /**
+     * Like {@link #check(SqlRunner)} for the statements of {@code task}, and also on MySQL. The claim belongs to the session there, so it is removed
+     * when the task ends: flush inside the task, and commit after it.
+     *
+     * @throws LostOwnershipException if the guard refuses the transaction, or a write of the task
+     */
+    public <T, E extends Exception> T check(SqlRunner sql, Task<T, E> task) throws E, SQLException {
+        return transactionOf(sql).check(task);
+    }
+
+    private ForeignTransaction transactionOf(SqlRunner sql) throws SQLException {
+        if (hold == null) {
+            throw new IllegalStateException("only a fence from Fences.hold knows its database, and can check a transaction");
+        }
+        Scope scope = scopeOf(hold).plus(scopeOf(siblings));
+        Hold.refuseIfLost(scope.holds);
+        return new ForeignTransaction(hold.server, scope, sql);
+    }
+
+    /**
      * Keeps the claim, but not the lock, on this thread until the result is closed. Use it for writes that follow the hold, such as an ORM's flush.
      * Until then, {@link #close} takes the hold's work for uncommitted.
      */
     public Fence retain() {
-        OpenTransaction transaction = new OpenTransaction();
-        transaction.use(hold == null ? Collections.emptySet() : Collections.singleton(hold), Collections.emptySet());
-        Fence retained = new Fence(claim, hold, transaction::end, null);
+        if (hold == null) {
+            return new Fence(claim, null, hasFailed -> {}, null);
+        }
+        Object transaction = new Object();
+        hold.openTransactions.add(transaction);
+        hold.keepFor(transaction);
+        Fence retained = new Fence(claim, hold, hasFailed -> {
+            hold.openTransactions.remove(transaction);
+            hold.stopKeepingFor(transaction);
+        }, null);
         if (claim.isEmpty()) {
             // With fencing off there is no claim to keep, and a simulated loss must end with its hold.
             retained.siblings.remove(retained);
@@ -136,12 +177,30 @@ public final class Fence implements AutoCloseable {
     /**
      * Removes the claim from its thread, then releases the application's lock. If that fails while a transaction that the hold has used is still open,
      * it throws the lock's exception, so that the transaction is rolled back. Otherwise it logs the failure.
+     *
+     * @throws NothingCheckedException with {@link Fences#requireCheck}, if no statement was checked in the hold
      */
     @Override
     public void close() {
+        close(false);
+    }
+
+    /** Runs a task and closes this fence. Unlike try-with-resources, it lets the hold know whether the task has failed. */
+    <T, E extends Exception> T closeAfter(Task<T, E> task) throws E, SQLException {
+        boolean hasFailed = true;
+        try {
+            T result = task.run();
+            hasFailed = false;
+            return result;
+        } finally {
+            close(hasFailed);
+        }
+    }
+
+    private void close(boolean hasFailed) {
         if (!closed.getAndSet(true)) {
             siblings.remove(this);
-            release.run();
+            ending.run(hasFailed);
         }
     }
 
@@ -150,21 +209,31 @@ public final class Fence implements AutoCloseable {
         return CURRENT.get().stream()
             .filter(outer -> outer.isFor(target) && outer.owner == Thread.currentThread() && !outer.closed.get())
             .findFirst()
-            .map(outer -> new Fence(outer.claim, outer.hold, () -> {}));
+            .map(outer -> new Fence(outer.claim, outer.hold, hasFailed -> {}));
     }
 
-    /** This thread's claims. */
-    static Set<String> claims() {
+    /** This thread's claims and holds. */
+    static Scope scope() {
+        List<Fence> fences = CURRENT.get();
+        return fences.isEmpty() && PROCESS_CLAIM.isEmpty() ? Scope.NONE : scopeOf(fences);
+    }
+
+    /** Only this hold, in this thread's context. */
+    static Scope scopeOf(Hold hold) {
+        return new Scope(CURRENT.get(), hold.claim.isEmpty() ? Collections.emptySet() : Collections.singleton(hold.claim), Collections.singleton(hold));
+    }
+
+    private static Scope scopeOf(List<Fence> fences) {
         Set<String> claims = new LinkedHashSet<>();
+        Set<Hold> holds = new LinkedHashSet<>();
         claims.add(PROCESS_CLAIM);
-        active().forEach(fence -> claims.add(fence.claim));
+        for (Fence fence : active(fences)) {
+            claims.add(fence.claim);
+            holds.add(fence.hold);
+        }
         claims.remove("");
-        return claims;
-    }
-
-    /** This thread's holds, the outermost first. */
-    static List<Hold> holds() {
-        return active().stream().map(fence -> fence.hold).filter(Objects::nonNull).collect(Collectors.toList());
+        holds.remove(null);
+        return new Scope(fences.isEmpty() ? null : fences, claims, holds);
     }
 
     private boolean isFor(Target target) {
@@ -172,9 +241,9 @@ public final class Fence implements AutoCloseable {
     }
 
     /** A new hold replaces a propagated one for the same key only if that has ended. */
-    private static List<Fence> active() {
+    private static List<Fence> active(List<Fence> fences) {
         List<Fence> active = new ArrayList<>();
-        for (Fence fence : CURRENT.get()) {
+        for (Fence fence : fences) {
             active.removeIf(other -> other.closed.get() && fence.hold != null && other.isFor(fence.hold.target));
             active.add(fence);
         }

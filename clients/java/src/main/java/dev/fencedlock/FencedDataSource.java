@@ -5,15 +5,28 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.util.Objects;
+import java.util.concurrent.Semaphore;
 import java.util.logging.Logger;
 import javax.sql.DataSource;
 
 /** Sends the current thread's claims with each statement. Wrap the pool itself, and give the result to everything that used the pool. */
 public final class FencedDataSource implements DataSource, AutoCloseable {
+    final ManagedClaims managed;
+    final Semaphore connectionsOutsidePool = TakeConnections.newLimit();
     private final DataSource pool;
 
     public FencedDataSource(DataSource pool) {
+        this(pool, new ManagedClaims(null));
+    }
+
+    /** For a pool whose transactions a transaction manager commits, such as {@link JtaTransactions}. */
+    public FencedDataSource(DataSource pool, ManagedTransactions transactions) {
+        this(pool, new ManagedClaims(Objects.requireNonNull(transactions, "transactions")));
+    }
+
+    private FencedDataSource(DataSource pool, ManagedClaims managed) {
         this.pool = Objects.requireNonNull(pool, "pool");
+        this.managed = managed;
     }
 
     DataSource pool() {
@@ -22,12 +35,12 @@ public final class FencedDataSource implements DataSource, AutoCloseable {
 
     @Override
     public Connection getConnection() throws SQLException {
-        return FencedConnection.wrap(pool.getConnection());
+        return JdbcProxy.wrap(pool.getConnection(), managed);
     }
 
     @Override
     public Connection getConnection(String username, String password) throws SQLException {
-        return FencedConnection.wrap(pool.getConnection(username, password));
+        return JdbcProxy.wrap(pool.getConnection(username, password), managed);
     }
 
     /** Closes the pool, if it can be closed. */

@@ -1,23 +1,17 @@
 package dev.fencedlock;
 
-import java.sql.Connection;
-import java.sql.PreparedStatement;
-import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.SQLNonTransientException;
-import java.sql.Statement;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.logging.Logger;
 import javax.sql.DataSource;
 
 /** Acquires the application's locks and takes their fences in one database. It is safe for concurrent use. */
 public final class Fences {
-    private static final Logger LOG = Logger.getLogger(Fences.class.getName());
-    private static final String OFF_HINT = "For tests and development, set FENCEDLOCK_FENCING=off";
-
-    private final DataSource pool;
+    private final FencedDataSource dataSource;
+    private final Guard guard;
     private final Fencing fencing;
+    private final boolean requiresCheck;
     private final String holder = System.getenv().getOrDefault("HOSTNAME", "local") + "_" + UUID.randomUUID();
 
     /** Takes a {@link FencedDataSource}, or a wrapper around one. The system property {@code fencedlock.fencing} can turn {@link Fencing} off. */
@@ -30,10 +24,34 @@ public final class Fences {
         this.fencing = fencing.unlessOverridden();
         try {
             // Below any wrapper that could return the connection of the caller's transaction.
-            pool = dataSource.unwrap(FencedDataSource.class).pool();
+            this.dataSource = dataSource.unwrap(FencedDataSource.class);
         } catch (SQLException error) {
             throw new IllegalArgumentException("this DataSource would write without the claim: wrap it in a FencedDataSource", error);
         }
+        guard = new Guard(new TakeConnections(this.dataSource, null));
+        requiresCheck = false;
+    }
+
+    private Fences(Fences original, Guard guard, boolean requiresCheck) {
+        dataSource = original.dataSource;
+        fencing = original.fencing;
+        this.guard = guard;
+        this.requiresCheck = requiresCheck;
+    }
+
+    /** Returns a copy whose holds fail with {@link NothingCheckedException}, instead of logging a warning, if no statement was checked in them. */
+    public Fences requireCheck() {
+        return new Fences(this, guard, true);
+    }
+
+    /**
+     * Returns a copy that takes its fences through another DataSource, so that a hold inside a transaction needs no second connection from the
+     * application's pool. That is not needed with HikariCP.
+     *
+     * @param takes connects to the same database as the same user, and takes no part in the application's transactions
+     */
+    public Fences takeWith(DataSource takes) {
+        return new Fences(this, new Guard(new TakeConnections(dataSource, Objects.requireNonNull(takes, "takes"))), requiresCheck);
     }
 
     /**
@@ -43,150 +61,151 @@ public final class Fences {
      * @throws NotAcquiredException if the lock is busy
      */
     public Fence hold(String name, String key, DistributedLock lock) throws SQLException, InterruptedException {
+        return hold(new Fence.Target(name, key), () -> lock.acquire() ? lock::release : null, lock::isOwned);
+    }
+
+    /**
+     * Like {@link #hold(String, String, DistributedLock)}, for a function that returns an {@link AutoCloseable} or an unlock function.
+     *
+     * <pre>{@code
+     * try (Fence fence = fences.hold("prod/report", id, () -> locks.open(id))) {
+     *     rebuild(id);
+     * }
+     * }</pre>
+     */
+    public <E extends Exception> Fence hold(String name, String key, CloseableLock<E> lock) throws E, SQLException, InterruptedException {
+        return hold(new Fence.Target(name, key), lock, () -> false);
+    }
+
+    /**
+     * Runs {@code task} at most once, in a hold of a lock that takes a callback, and returns its result.
+     *
+     * <pre>{@code
+     * fences.hold("prod/report", id, work -> registry.executeLocked(id, work::run), () -> rebuild(id));
+     * }</pre>
+     *
+     * @throws NotAcquiredException if the lock returns without running its callback
+     */
+    public <T, E extends Exception, X extends Exception> T hold(String name, String key, CallbackLock<E> lock, Task<T, X> task)
+            throws E, X, SQLException, InterruptedException {
         Fence.Target target = new Fence.Target(name, key);
         Optional<Fence> reentered = Fence.reenter(target);
         if (reentered.isPresent()) {
-            return reentered.get();
-        }
-        if (fencing == Fencing.OFF) {
-            return holdUnfenced(target, lock::acquire, lock::release);
-        }
-        // Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
-        String ticket = query(Postgres.TICKET, name);
-        while (lock.acquire()) {
-            Optional<String> claim = Optional.empty();
-            try {
-                do {
-                    claim = tryTake(Postgres.TAKE_KEY, name, ticket, key);
-                    if (claim.isPresent()) {
-                        return open(target, claim.get(), lock::release);
-                    }
-                    ticket = query(Postgres.TICKET, name);
-                } while (lock.isOwned());
-            } finally {
-                if (!claim.isPresent()) {
-                    release(lock::release);
-                }
-            }
-        }
-        throw new NotAcquiredException(name);
-    }
-
-    /** Like {@link #hold}, and presents the lock's own token to the fence. */
-    public Fence holdOrdered(String name, OrderedLock lock) throws SQLException, InterruptedException {
-        Fence.Target target = new Fence.Target(name, "");
-        Optional<Fence> reentered = Fence.reenter(target);
-        if (reentered.isPresent()) {
-            return reentered.get();
-        }
-        if (fencing == Fencing.OFF) {
-            return holdUnfenced(target, () -> lock.acquire().isPresent(), lock::release);
+            return reentered.get().closeAfter(task);
         }
         while (true) {
-            String floor = query(Postgres.FLOOR, name);
+            Transactions.Work<Optional<Hold>> take = prepareTake(target);
+            LockCallback<T> callback = new LockCallback<>(() -> take.run().map(hold -> open(hold, () -> {})), task);
+            if (callback.runUnder(lock, name)) {
+                return callback.result();
+            }
+        }
+    }
+
+    /** Like {@link #hold(String, String, DistributedLock)}, and presents the lock's own token to the fence. */
+    public Fence holdOrdered(String name, OrderedLock lock) throws SQLException, InterruptedException {
+        Fence.Target target = new Fence.Target(name, "");
+        if (fencing == Fencing.OFF) {
+            return hold(target, () -> lock.acquire().isPresent() ? lock::release : null, () -> false);
+        }
+        Optional<Fence> fence = Fence.reenter(target);
+        while (!fence.isPresent()) {
+            String floor = guard.floor(name);
             long token = lock.acquire().orElseThrow(() -> new NotAcquiredException(name));
-            Optional<String> claim = Optional.empty();
             try {
-                claim = tryTake(Postgres.TAKE, name, floor, Long.toString(token), holder);
-                if (claim.isPresent()) {
-                    return open(target, claim.get(), lock::release);
-                }
+                fence = guard.take(target, floor, token, holder).map(hold -> open(hold, lock::release));
             } finally {
-                if (!claim.isPresent()) {
-                    release(lock::release);
+                if (!fence.isPresent()) {
+                    releaseQuietly(lock::release);
                 }
             }
         }
+        return fence.get();
     }
 
-    private Fence holdUnfenced(Fence.Target target, Acquire acquire, Release release) throws SQLException, InterruptedException {
-        FencingOff.permit(pool, target.name);
-        if (!acquire.run()) {
-            throw new NotAcquiredException(target.name);
+    private <E extends Exception> Fence hold(Fence.Target target, CloseableLock<E> lock, Transactions.Work<Boolean> isOwned)
+            throws E, SQLException, InterruptedException {
+        Optional<Fence> fence = Fence.reenter(target);
+        if (fence.isPresent()) {
+            return fence.get();
         }
-        return open("", new Hold(target, () -> null), release);
-    }
-
-    private Fence open(Fence.Target target, String claim, Release release) {
-        return open(claim, new Hold(target, () -> query(Postgres.EXTEND_KEY, target.name, claim)), release);
-    }
-
-    private static Fence open(String claim, Hold hold, Release release) {
-        return new Fence(claim, hold, () -> {
-            if (hold.openTransactions.isEmpty()) {
-                release(release);
-                return;
-            }
-            // The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
+        Transactions.Work<Optional<Hold>> take = prepareTake(target);
+        for (AutoCloseable acquired; (acquired = lock.acquire()) != null; ) {
+            AutoCloseable unlock = acquired;
             try {
-                release.run();
-            } catch (SQLException error) {
-                throw new IllegalStateException("the lock of " + hold.target.name + " was not released: roll back the open transaction", error);
+                do {
+                    fence = take.run().map(hold -> open(hold, unlock));
+                    if (fence.isPresent()) {
+                        return fence.get();
+                    }
+                    take = prepareTake(target);
+                } while (isOwned.run());
+            } finally {
+                if (!fence.isPresent()) {
+                    releaseQuietly(unlock);
+                }
+            }
+        }
+        throw new NotAcquiredException(target.name);
+    }
+
+    /** Reads a ticket, and returns its take. Call it before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
+    private Transactions.Work<Optional<Hold>> prepareTake(Fence.Target target) throws SQLException {
+        if (fencing == Fencing.OFF) {
+            Hold unfenced = guard.skipFence(target);
+            return () -> Optional.of(unfenced);
+        }
+        String ticket = guard.ticket(target.name);
+        return () -> guard.takeKey(target, ticket);
+    }
+
+    private Fence open(Hold hold, AutoCloseable unlock) {
+        Surroundings surroundings = new Surroundings(hold, dataSource.managed);
+        return new Fence(hold.claim, hold, hasFailed -> {
+            boolean isIdle = hold.isIdle();
+            try {
+                release(hold, unlock);
+            } finally {
+                surroundings.keepClaim(isIdle);
+            }
+            if (isIdle && !hasFailed) {
+                if (requiresCheck) {
+                    throw new NothingCheckedException(hold.target.name);
+                }
+                hold.warnIfIdle();
             }
         });
     }
 
-    private Optional<String> tryTake(String sql, String... parameters) throws SQLException {
+    private static void release(Hold hold, AutoCloseable unlock) {
+        if (hold.openTransactions.isEmpty()) {
+            releaseQuietly(unlock);
+            return;
+        }
+        // The lock's error rolls the transaction back. The guard cannot replace that if it only observes, or if the successor takes no fence.
         try {
-            return Optional.of(query(sql, parameters));
-        } catch (SQLException error) {
-            if (Postgres.FENCE_MOVED.equals(error.getSQLState())) {
-                return Optional.empty();
-            }
+            unlock.close();
+        } catch (RuntimeException error) {
             throw error;
+        } catch (Exception error) {
+            keepInterrupt(error);
+            throw new IllegalStateException("the lock of " + hold.target.name + " was not released: roll back the open transaction", error);
         }
-    }
-
-    /** Runs a statement of {@link Postgres}, or its equivalent, in a transaction of its own at READ COMMITTED. The first parameter is the lock's name. */
-    private String query(String sql, String... parameters) throws SQLException {
-        try (Connection connection = pool.getConnection()) {
-            Server server = Server.of(connection);
-            if (server == Server.OTHER) {
-                throw new SQLNonTransientException(
-                    connection.getMetaData().getDatabaseProductName() + " cannot be fenced: use PostgreSQL, MySQL or MariaDB. " + OFF_HINT);
-            }
-            if (server == Server.MYSQL) {
-                return value(connection, MySql.procedure(sql), parameters);
-            }
-            return Transactions.run(connection, () -> {
-                try (Statement isolation = connection.createStatement()) {
-                    isolation.execute(Postgres.READ_COMMITTED);
-                }
-                return value(connection, sql, parameters);
-            });
-        } catch (SQLException error) {
-            if (Postgres.NO_GUARD.contains(String.valueOf(error.getSQLState())) || MySql.NO_GUARD.contains(error.getErrorCode())) {
-                throw new SQLNonTransientException(
-                    "this database has no guard for " + parameters[0] + ": apply its WriteBoundary, and wait for GuardInstalled. " + OFF_HINT, error);
-            }
-            throw LostOwnershipException.classify(error);
-        }
-    }
-
-    private static String value(Connection connection, String sql, String... parameters) throws SQLException {
-        try (PreparedStatement statement = connection.prepareStatement(sql)) {
-            for (int index = 0; index < parameters.length; index++) {
-                statement.setString(index + 1, parameters[index]);
-            }
-            ResultSet row = statement.execute() ? statement.getResultSet() : null;
-            return row != null && row.next() ? row.getString(1) : null;
-        }
-    }
-
-    private interface Acquire {
-        boolean run() throws SQLException, InterruptedException;
-    }
-
-    private interface Release {
-        void run() throws SQLException;
     }
 
     /** An expired lock cannot be released. That must not fail work that has been committed. */
-    private static void release(Release release) {
+    private static void releaseQuietly(AutoCloseable unlock) {
         try {
-            release.run();
-        } catch (SQLException | RuntimeException error) {
-            LOG.warning("the lock was not released: " + error);
+            unlock.close();
+        } catch (Exception error) {
+            keepInterrupt(error);
+            Log.warn("the lock was not released: " + error);
+        }
+    }
+
+    private static void keepInterrupt(Exception error) {
+        if (error instanceof InterruptedException) {
+            Thread.currentThread().interrupt();
         }
     }
 }

@@ -5,9 +5,6 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.logging.Logger;
-import javax.sql.DataSource;
 
 /** Decides whether a hold may skip its fence. The statements are the same in every language's library. */
 final class FencingOff {
@@ -38,22 +35,16 @@ final class FencingOff {
         "  or (select count(*) > 0 and count(*) = 2 * count(parameter_name) from information_schema.parameters",
         "       where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))");
 
-    private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
-
     private FencingOff() {}
 
     /** Throws unless the database is known to have no enforcing guard for the lock. The answer is not cached, because a guard may be installed later. */
-    static void permit(DataSource pool, String name) throws SQLException {
-        if (!HAS_WARNED.getAndSet(true)) {
-            Logger.getLogger(Fences.class.getName()).warning("fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, "
-                + "but the writes of a former owner are not refused. Use this only for tests and development");
-        }
-        try (Connection connection = pool.getConnection()) {
-            if (!maySkipFence(connection, name)) {
-                throw new SQLNonTransientException("fencing is off, but this database has an enforcing guard for " + name
-                    + ", or this database user cannot rule one out: remove FENCEDLOCK_FENCING=off or the framework's setting. "
-                    + "On MySQL, a user of a test database needs the TRIGGER privilege on its schema");
-            }
+    static void permit(Connection connection, String name) throws SQLException {
+        Log.warnOnce("fencing is off (FENCEDLOCK_FENCING=off): locks are still acquired, "
+            + "but the writes of a former owner are not refused. Use this only for tests and development");
+        if (!maySkipFence(connection, name)) {
+            throw new SQLNonTransientException("fencing is off, but this database has an enforcing guard for " + name
+                + ", or this database user cannot rule one out: remove FENCEDLOCK_FENCING=off or the framework's setting. "
+                + "On MySQL, a user of a test database needs the TRIGGER privilege on its schema");
         }
     }
 

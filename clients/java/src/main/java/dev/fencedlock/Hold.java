@@ -9,15 +9,55 @@ import java.util.concurrent.ConcurrentHashMap;
 /** One acquisition of a key. A thread that re-enters it gets another {@link Fence} for the same hold. */
 final class Hold {
     final Fence.Target target;
+    /** Empty if fencing is off. */
+    final String claim;
+    /** Where the fence was taken. */
+    final Server server;
     /** The transactions that have used this hold, and have not ended. */
-    final Set<OpenTransaction> openTransactions = ConcurrentHashMap.newKeySet();
+    final Set<Object> openTransactions = ConcurrentHashMap.newKeySet();
+    /** The transactions that can still send a statement with the claim after the hold. */
+    private final Set<Object> keepers = ConcurrentHashMap.newKeySet();
     private final Transactions.Work<?> extension;
+    private volatile boolean wasChecked;
+    private volatile boolean isWarningDue;
     /** Only a test sets this. A real loss is known to the database alone. */
     private volatile boolean isLost;
 
-    Hold(Fence.Target target, Transactions.Work<?> extension) {
+    Hold(Fence.Target target, String claim, Server server, Transactions.Work<?> extension) {
         this.target = target;
+        this.claim = claim;
+        this.server = server;
         this.extension = extension;
+    }
+
+    void markChecked() {
+        wasChecked = true;
+    }
+
+    /** True if it has a claim, and no statement has carried it. */
+    boolean isIdle() {
+        return !claim.isEmpty() && !wasChecked;
+    }
+
+    void keepFor(Object transaction) {
+        keepers.add(transaction);
+    }
+
+    void stopKeepingFor(Object transaction) {
+        keepers.remove(transaction);
+        warnIfDue();
+    }
+
+    /** Logs the warning once no transaction can send a statement with the claim any more, unless one has. */
+    void warnIfIdle() {
+        isWarningDue = true;
+        warnIfDue();
+    }
+
+    private void warnIfDue() {
+        if (isWarningDue && isIdle() && keepers.isEmpty()) {
+            Log.warnOnce(NothingCheckedException.message(target.name));
+        }
     }
 
     void extend() throws SQLException {

@@ -24,6 +24,25 @@ public class LostOwnershipException extends SQLNonTransientException {
         return MySql.isSnapshotStale(error) ? new StaleSnapshotException(error) : new LostOwnershipException(error.getMessage(), error);
     }
 
+    /** The refusal behind the error of any driver, or null. R2DBC's and Vert.x's errors have the method {@code getSqlState}. */
+    static LostOwnershipException find(Throwable error) {
+        for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+            SQLException classified = classify(cause instanceof SQLException ? (SQLException) cause : new SQLException(cause.getMessage(), sqlState(cause), cause));
+            if (classified instanceof LostOwnershipException) {
+                return (LostOwnershipException) classified;
+            }
+        }
+        return null;
+    }
+
+    private static String sqlState(Throwable error) {
+        try {
+            return String.valueOf(error.getClass().getMethod("getSqlState").invoke(error));
+        } catch (ReflectiveOperationException none) {
+            return null;
+        }
+    }
+
     /** The error for a later use of the transaction that this exception ended. */
     LostOwnershipException repeat(String context) {
         return new LostOwnershipException(context + getMessage(), this);

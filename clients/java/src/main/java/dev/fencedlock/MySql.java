@@ -1,8 +1,11 @@
 package dev.fencedlock;
 
 import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
+import java.sql.Statement;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
@@ -39,6 +42,31 @@ final class MySql {
         return "set @fencedlock_claim = " + literal(claims);
     }
 
+    /** Keeps the claims that the session already has. */
+    static String addClaim(Set<String> claims) {
+        return "set @fencedlock_claim = concat_ws(x'0a', cast(@fencedlock_claim as binary), " + literal(claims) + ")";
+    }
+
+    /** Undoes {@link #addClaim}. */
+    static String removeClaim(Set<String> claims) {
+        return "set @fencedlock_claim = nullif(left(cast(@fencedlock_claim as binary), length(@fencedlock_claim) - " + (bytes(claims).length + 1) + "), '')";
+    }
+
+    /** Asks the server, because a driver reports autocommit mode in an XA transaction and after a BEGIN in SQL text. */
+    static boolean isInTransaction(Connection connection) throws SQLException {
+        DatabaseMetaData server = connection.getMetaData();
+        boolean isMariaDb = (server.getDatabaseProductName() + server.getDatabaseProductVersion()).contains("MariaDB");
+        try (Statement statement = connection.createStatement()) {
+            return statement.execute(isMariaDb ? "select @@in_transaction" : "set session_track_gtids = @@session.session_track_gtids")
+                && statement.getResultSet().next() && statement.getResultSet().getBoolean(1);
+        } catch (SQLException error) {
+            if (error.getErrorCode() != IN_TRANSACTION) {
+                throw error;
+            }
+            return true;
+        }
+    }
+
     /**
      * Also marks the claims as fresh, unless a transaction is open and may have an older snapshot. The guard must check any other claim with a read,
      * which starts the snapshot. MariaDB tells whether a transaction is open. In an open one, MySQL rejects the whole statement because of its last
@@ -52,10 +80,14 @@ final class MySql {
     /** Hexadecimal depends on neither the character set nor the SQL mode. */
     private static String literal(Set<String> claims) {
         StringBuilder hex = new StringBuilder();
-        for (byte octet : String.join("\n", claims).getBytes(StandardCharsets.UTF_8)) {
+        for (byte octet : bytes(claims)) {
             hex.append(Character.forDigit(octet >> 4 & 0xf, 16)).append(Character.forDigit(octet & 0xf, 16));
         }
         return claims.isEmpty() ? "null" : "x'" + hex + "'";
+    }
+
+    private static byte[] bytes(Set<String> claims) {
+        return String.join("\n", claims).getBytes(StandardCharsets.UTF_8);
     }
 
     /** Only the message tells this refusal from the others with its SQLSTATE. */

@@ -5,77 +5,83 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Collections;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 
 /**
  * Makes the claim and a refusal last as long as the transaction of a borrowed connection. In MySQL the claim outlives the transaction, and a refusal
  * undoes only the statement.
  */
-final class MySqlSession {
+final class MySqlSession implements Session {
     private final Connection connection;
-    private boolean mayHaveClaim;
-    /** These three describe the open transaction. */
+    private volatile boolean mayHaveClaim;
+    /** These two describe the open transaction. */
     private Set<String> markedClaims = Collections.emptySet();
-    private Set<String> claims = Collections.emptySet();
     private volatile LostOwnershipException refusal;
 
     MySqlSession(Connection connection) {
         this.connection = connection;
     }
 
-    /** Runs a statement under its own claims or, without any, under those of its transaction. */
-    Object write(Set<String> own, Transactions.Work<Object> call) throws SQLException {
-        throwIfAborted(refusal);
-        Set<String> current = own.isEmpty() ? claims : own;
-        if (!connection.getAutoCommit()) {
-            claims = new LinkedHashSet<>(current);
-        }
-        setClaim(current);
-        try {
-            return call.run();
-        } catch (SQLException error) {
-            throw classify(error);
-        }
+    @Override
+    public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        claimForDriver(scope);
+        return call.run();
     }
 
-    /** Runs the connection's {@code commit}, {@code rollback}, {@code setAutoCommit} or {@code close}. */
-    Object control(String method, Object[] args, Transactions.Work<Object> call) throws SQLException {
-        LostOwnershipException refused = refusal;
-        if (method.equals("rollback") && args != null) {
-            // The savepoint ended with the refusal.
-            throwIfAborted(refused);
-            return call.run();
-        }
-        if (method.equals("setAutoCommit") && (!(Boolean) args[0] || connection.getAutoCommit())) {
-            return call.run();
-        }
-        claims = Collections.emptySet();
+    @Override
+    public void claimForDriver(Scope scope) throws SQLException {
+        throwIfAborted();
+        setClaim(scope.claims);
+        scope.markChecked();
+    }
+
+    @Override
+    public void confirmCommit() throws SQLException {
+        throwIfAborted();
+    }
+
+    @Override
+    public Object rollbackToSavepoint(Transactions.Work<Object> call) throws SQLException {
+        // The savepoint ended with the refusal.
+        throwIfAborted();
+        return call.run();
+    }
+
+    @Override
+    public void endTransaction() {
         markedClaims = Collections.emptySet();
         refusal = null;
-        if (method.equals("close")) {
-            clear();
-        }
-        call.run();
-        if (method.equals("commit") || method.equals("setAutoCommit")) {
-            throwIfAborted(refused);
-        }
-        return null;
     }
 
-    /** After a refusal, rolls back at once, so that nothing can commit the transaction's earlier writes. */
-    SQLException classify(SQLException error) {
-        SQLException classified = LostOwnershipException.classify(error);
-        if (classified != error) {
-            try {
-                if (!connection.getAutoCommit()) {
-                    refusal = (LostOwnershipException) classified;
-                }
-                executeOrAbort("rollback");
-            } catch (SQLException broken) {
-                classified.addSuppressed(broken);
-            }
+    /** Rolls back at once, so that nothing can commit the transaction's earlier writes. */
+    @Override
+    public void abortAfter(LostOwnershipException refused, BooleanSupplier setRollbackOnly) throws SQLException {
+        if (!connection.getAutoCommit()) {
+            refusal = refused;
         }
-        return classified;
+        if (!setRollbackOnly.getAsBoolean()) {
+            executeOrAbort("rollback");
+            return;
+        }
+        try {
+            execute("rollback");
+        } catch (SQLException inXaTransaction) {
+            // Only its transaction manager can roll it back.
+        }
+    }
+
+    @Override
+    public boolean hasClaimOnSession() {
+        return mayHaveClaim;
+    }
+
+    /** The next borrower may bypass the proxies, so the claim must be gone before the connection returns to the pool. */
+    @Override
+    public void removeClaim() throws SQLException {
+        executeOrAbort(MySql.setClaim(Collections.emptySet()));
+        mayHaveClaim = false;
     }
 
     /** Repeated for each statement, because the driver may have reconnected. */
@@ -106,14 +112,6 @@ final class MySqlSession {
         }
     }
 
-    /** The next borrower may bypass the proxies, so the claim must be gone before the connection returns to the pool. */
-    private void clear() throws SQLException {
-        if (mayHaveClaim) {
-            executeOrAbort(MySql.setClaim(Collections.emptySet()));
-            mayHaveClaim = false;
-        }
-    }
-
     /** Ending the session also rolls back and removes the claim. */
     private void executeOrAbort(String sql) throws SQLException {
         try {
@@ -131,12 +129,10 @@ final class MySqlSession {
     }
 
     private void execute(String sql) throws SQLException {
-        try (Statement statement = connection.createStatement()) {
-            statement.execute(sql);
-        }
+        Transactions.execute(connection, sql);
     }
 
-    private static void throwIfAborted(LostOwnershipException refusal) throws LostOwnershipException {
+    private void throwIfAborted() throws LostOwnershipException {
         if (refusal != null) {
             throw refusal.repeat("this transaction was refused, and accepts only rollback(): ");
         }

@@ -1,38 +1,123 @@
 package dev.fencedlock;
 
-import java.util.Collection;
-import java.util.Collections;
 import java.util.HashSet;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.Map;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 
-/** The holds and claims that a connection's transaction has used so far. */
+/** The claims that a transaction keeps until it ends, whichever thread sends its next statement. */
 final class OpenTransaction {
-    private final Set<Hold> holds = new HashSet<>();
-    private final Set<String> claims = new LinkedHashSet<>();
-    private boolean isMixed;
+    private static final class Kept {
+        /** Null for a claim that was obtained elsewhere. */
+        final Hold hold;
+        final Object context;
+        final boolean beganTransaction;
+        boolean wasSent;
 
-    /** A read counts too, because an ORM may write its result later, and a function may write. */
-    synchronized void use(Collection<Hold> current, Set<String> currentClaims) {
-        holds.addAll(current);
-        current.forEach(hold -> hold.openTransactions.add(this));
-        isMixed |= !claims.isEmpty() && !currentClaims.isEmpty() && !claims.equals(currentClaims);
-        claims.addAll(currentClaims);
+        Kept(Hold hold, Object context, boolean beganTransaction) {
+            this.hold = hold;
+            this.context = context;
+            this.beganTransaction = beganTransaction;
+        }
     }
 
-    /** All its claims if its statements had different ones, so that the server may have only some of them. Otherwise none. */
+    private final Map<String, Kept> claims = new LinkedHashMap<>();
+    private final Set<Hold> usedHolds = new HashSet<>();
+    private boolean isMixed;
+
+    /** The transaction begins inside these fences, so all its statements carry their claims. */
+    synchronized void begin(Scope scope) {
+        keep(scope, true);
+    }
+
+    /** The transaction has sent nothing inside these fences, but an ORM may still flush their work. Its writes carry their claims. */
+    synchronized void surround(Scope scope) {
+        keep(scope, false);
+    }
+
+    /** The transaction has work of these holds, so it must learn if their locks have expired. */
+    synchronized void involve(Set<Hold> holds) {
+        usedHolds.addAll(holds);
+        holds.forEach(hold -> hold.openTransactions.add(this));
+    }
+
+    /** Returns the claims of the next statement. A read counts too, because an ORM may write its result later, and a function may write. */
+    synchronized Scope use(Scope own, BooleanSupplier isWrite) {
+        involve(own.holds);
+        Set<String> earlier = sentClaims();
+        keep(own, false);
+        boolean addsUnsent = claims.entrySet().stream().anyMatch(entry -> !entry.getValue().wasSent && !own.claims.contains(entry.getKey()))
+            && isWrite.getAsBoolean();
+        Scope scope = new Scope(own.context, new LinkedHashSet<>(own.claims), new LinkedHashSet<>(own.holds));
+        claims.forEach((claim, kept) -> {
+            // A thread that goes on to another hold has finished the work of its earlier one.
+            boolean isFinished = own.context != null && own.context == kept.context;
+            if (own.claims.contains(claim) || kept.beganTransaction || !isFinished && (kept.wasSent || addsUnsent)) {
+                kept.wasSent = true;
+                scope.claims.add(claim);
+                if (kept.hold != null) {
+                    scope.holds.add(kept.hold);
+                }
+            }
+        });
+        isMixed |= !earlier.isEmpty() && !earlier.equals(scope.claims);
+        return scope;
+    }
+
+    /** The claims of its statements if those had different ones, so that the server may have only some of them. Otherwise none. */
     synchronized Set<String> claimsToRestore() {
-        return isMixed ? new LinkedHashSet<>(claims) : Collections.emptySet();
+        return isMixed ? sentClaims() : new HashSet<>();
+    }
+
+    synchronized Set<String> sentClaims() {
+        Set<String> sent = new LinkedHashSet<>(claims.keySet());
+        sent.removeIf(claim -> !claims.get(claim).wasSent);
+        return sent;
     }
 
     synchronized boolean isUsed() {
-        return !(holds.isEmpty() && claims.isEmpty());
+        return !(usedHolds.isEmpty() && claims.isEmpty());
     }
 
     synchronized void end() {
-        holds.forEach(hold -> hold.openTransactions.remove(this));
-        holds.clear();
+        usedHolds.forEach(hold -> hold.openTransactions.remove(this));
+        usedHolds.clear();
+        claims.values().forEach(this::forget);
         claims.clear();
         isMixed = false;
+    }
+
+    private void keep(Scope scope, boolean beganTransaction) {
+        // The take of a later hold has outdated an earlier claim of its key, under which nothing was sent.
+        for (Iterator<Kept> each = claims.values().iterator(); each.hasNext(); ) {
+            Kept kept = each.next();
+            if (!kept.wasSent && isReplaced(kept, scope)) {
+                each.remove();
+                forget(kept);
+            }
+        }
+        for (String claim : scope.claims) {
+            if (!claims.containsKey(claim)) {
+                Hold hold = scope.holdOf(claim);
+                claims.put(claim, new Kept(hold, scope.context, beganTransaction));
+                if (hold != null) {
+                    hold.keepFor(this);
+                }
+            }
+        }
+    }
+
+    private static boolean isReplaced(Kept kept, Scope scope) {
+        return kept.hold != null && kept.context == scope.context && !scope.holds.contains(kept.hold)
+            && scope.holds.stream().anyMatch(hold -> hold.target.equals(kept.hold.target));
+    }
+
+    private void forget(Kept kept) {
+        if (kept.hold != null) {
+            kept.hold.stopKeepingFor(this);
+        }
     }
 }

@@ -33,12 +33,22 @@ final class Postgres {
 
     /** Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters. */
     static String setClaim(Set<String> claims) {
+        return "set local fencedlock.claim = " + literal(claims);
+    }
+
+    /** Keeps the claims that the transaction already has. */
+    static String addClaim(Set<String> claims) {
+        return "select pg_catalog.set_config('fencedlock.claim', pg_catalog.concat_ws(E'\\n', "
+            + "nullif(pg_catalog.current_setting('fencedlock.claim', true), ''), " + literal(claims) + "), true)";
+    }
+
+    private static String literal(Set<String> claims) {
         StringBuffer escaped = new StringBuffer();
         Matcher special = SPECIAL.matcher(String.join("\n", claims));
         while (special.find()) {
             special.appendReplacement(escaped, String.format("\\\\U%08x", special.group().codePointAt(0)));
         }
-        return "set local fencedlock.claim = E'" + special.appendTail(escaped) + "'";
+        return "E'" + special.appendTail(escaped) + "'";
     }
 
     /** False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim. */

@@ -5,6 +5,9 @@ import java.util.regex.Pattern;
 
 /** Separates the code in PostgreSQL's statements from literals, quoted names and comments. */
 final class SqlText {
+    /** Stands for the statement that a driver sends for an updatable result set. */
+    static final String ROW_CHANGE = "update";
+
     private static final Pattern OPENING =
         Pattern.compile("--|/\\*|['\"]|(?<![\\w$\\P{ASCII}])(?:[eE]'|\\$(?:[A-Za-z_\\P{ASCII}][\\w\\P{ASCII}]*+)?\\$)");
     private static final Pattern WRITE =
@@ -14,7 +17,7 @@ final class SqlText {
 
     private SqlText() {}
 
-    /** Whether a statement looks like a write. Only a test's simulated loss depends on this. */
+    /** Whether a statement looks like a write. It recognises what an ORM flushes, but not a function that writes. */
     static boolean isWrite(String sql) {
         return WRITE.matcher(code(sql)).find();
     }

@@ -2,6 +2,7 @@ package dev.fencedlock;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.Statement;
 
 /** Short transactions on a connection that has none open. */
 final class Transactions {
@@ -10,6 +11,28 @@ final class Transactions {
     }
 
     private Transactions() {}
+
+    static void execute(Connection connection, String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.execute(sql);
+        }
+    }
+
+    /** Gives a transaction to a statement in autocommit mode. With a fetch size, it would open a cursor that the commit closes. */
+    static <T> T around(Connection connection, Statement statement, Work<T> work) throws SQLException {
+        if (statement == null || statement.getFetchSize() == 0) {
+            return run(connection, work);
+        }
+        int fetchSize = statement.getFetchSize();
+        statement.setFetchSize(0);
+        try {
+            return run(connection, work);
+        } finally {
+            if (!statement.isClosed()) {
+                statement.setFetchSize(fetchSize);
+            }
+        }
+    }
 
     /** Commits the work or rolls it back, and restores the connection's autocommit mode. */
     static <T> T run(Connection connection, Work<T> work) throws SQLException {

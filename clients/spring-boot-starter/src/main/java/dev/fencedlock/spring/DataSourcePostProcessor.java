@@ -43,7 +43,7 @@ final class DataSourcePostProcessor implements BeanPostProcessor, PriorityOrdere
         if (!(dataSource instanceof AbstractRoutingDataSource) && unwrap(dataSource, FencedDataSource.class).isPresent()) {
             return dataSource;
         }
-        return (DataSource) Proxies.of(dataSource, new Interceptor(dataSource, new FencedDataSource(dataSource)));
+        return (DataSource) Proxies.of(dataSource, new Interceptor(dataSource, new FencedDataSource(dataSource, SpringTransactions.INSTANCE)));
     }
 
     private static DataSource withoutProxies(DataSource dataSource) {

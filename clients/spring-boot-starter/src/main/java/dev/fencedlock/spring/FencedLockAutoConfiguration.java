@@ -40,7 +40,11 @@ public final class FencedLockAutoConfiguration {
             throw new IllegalStateException("the application has no DataSource, or several without a primary one: "
                 + "set fencedlock.data-source to the name of the bean whose database has the guard of " + settings.lock());
         }
-        return new Fences(dataSource, settings.fencing());
+        var fences = new Fences(dataSource, settings.fencing());
+        if (!settings.takeDataSource().isEmpty()) {
+            fences = fences.takeWith(beans.getBean(settings.takeDataSource(), DataSource.class));
+        }
+        return settings.requiresCheck() ? fences.requireCheck() : fences;
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -5,14 +5,19 @@ import org.springframework.boot.context.properties.source.ConfigurationPropertyN
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
 import org.springframework.core.env.Environment;
 
-/** The properties under {@code fencedlock}. {@code dataSource} is the name of a bean, or "" for the primary one. */
-record Settings(String lock, Fencing fencing, String dataSource) {
+/** The properties under {@code fencedlock}. Each data source is the name of a bean, or "" for the default. */
+record Settings(String lock, Fencing fencing, String dataSource, String takeDataSource, boolean requiresCheck) {
     static Settings of(Environment environment) {
         var lock = property(environment, "fencedlock.lock");
         if (!lock.matches("[^/\\s]+/[^/\\s]+")) {
             throw new IllegalArgumentException("set the property fencedlock.lock to the NAMESPACE/NAME of a FencedLock, not \"" + lock + "\"");
         }
-        return new Settings(lock, Fencing.parse(property(environment, "fencedlock.fencing")), property(environment, "fencedlock.data-source"));
+        var requireCheck = property(environment, "fencedlock.require-check");
+        if (!requireCheck.matches("|true|false")) {
+            throw new IllegalArgumentException("set the property fencedlock.require-check to true or false, not \"" + requireCheck + "\"");
+        }
+        return new Settings(lock, Fencing.parse(property(environment, "fencedlock.fencing")), property(environment, "fencedlock.data-source"),
+            property(environment, "fencedlock.take-data-source"), requireCheck.equals("true"));
     }
 
     /** The first value that is not empty, so that an empty environment variable does not hide the application's property. */

@@ -1,0 +1,50 @@
+package dev.fencedlock;
+
+import java.util.Collections;
+import java.util.LinkedHashSet;
+import java.util.Set;
+
+/** The claims under which a statement runs, and the holds that they come from. It is immutable. */
+final class Scope {
+    static final Scope NONE = new Scope(null, Collections.emptySet(), Collections.emptySet());
+
+    /** Identifies the thread, or the propagated task, that opened the fences. Null outside any fence. */
+    final Object context;
+    final Set<String> claims;
+    /** The outermost first. With fencing off, a hold has no claim. */
+    final Set<Hold> holds;
+
+    Scope(Object context, Set<String> claims, Set<Hold> holds) {
+        this.context = context;
+        this.claims = claims;
+        this.holds = holds;
+    }
+
+    boolean isEmpty() {
+        return claims.isEmpty() && holds.isEmpty();
+    }
+
+    /** The claims and holds of both, in the context of the other one. */
+    Scope plus(Scope other) {
+        if (other.claims.containsAll(claims) && other.holds.containsAll(holds)) {
+            return other;
+        }
+        return new Scope(other.context, union(claims, other.claims), union(holds, other.holds));
+    }
+
+    /** Null for a claim that was obtained elsewhere. */
+    Hold holdOf(String claim) {
+        return holds.stream().filter(hold -> hold.claim.equals(claim)).findFirst().orElse(null);
+    }
+
+    /** Records that the guard can check a statement under these claims. */
+    void markChecked() {
+        holds.forEach(Hold::markChecked);
+    }
+
+    private static <T> Set<T> union(Set<T> first, Set<T> second) {
+        Set<T> union = new LinkedHashSet<>(first);
+        union.addAll(second);
+        return union;
+    }
+}

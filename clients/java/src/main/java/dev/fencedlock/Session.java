@@ -1,0 +1,46 @@
+package dev.fencedlock;
+
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
+
+/** Sends claims to one kind of server, on one borrowed connection. The defaults are for a server that cannot have a guard. */
+interface Session {
+    Session UNFENCED = new Session() {};
+
+    /**
+     * Runs the application's statements under the claims of {@code scope}, which may have none.
+     *
+     * @param isInFence false if the claims come only from the transaction
+     */
+    default Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        return call.run();
+    }
+
+    /** Sets the claims for statements that bypass the proxies. */
+    default void claimForDriver(Scope scope) throws SQLException {}
+
+    /** Called before a commit, with the claims that the server may no longer have. */
+    default void prepareCommit(Set<String> claims) throws SQLException {}
+
+    /** Called after a commit. It throws if that has committed nothing because of a refusal. */
+    default void confirmCommit() throws SQLException {}
+
+    default Object rollbackToSavepoint(Transactions.Work<Object> call) throws SQLException {
+        return call.run();
+    }
+
+    default void endTransaction() {}
+
+    /** Makes sure that a refused transaction cannot commit. {@code setRollbackOnly} returns true if a transaction manager will roll it back. */
+    default void abortAfter(LostOwnershipException refusal, BooleanSupplier setRollbackOnly) throws SQLException {}
+
+    /** True if a claim would reach the connection's next borrower. */
+    default boolean hasClaimOnSession() {
+        return false;
+    }
+
+    default void removeClaim() throws SQLException {}
+}

@@ -1,0 +1,86 @@
+package dev.fencedlock.spring;
+
+import dev.fencedlock.LostOwnershipException;
+import dev.fencedlock.ManagedTransactions;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.springframework.transaction.TransactionSystemException;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** The transactions of any Spring transaction manager. JTA's commits without the connection, and JPA may get one only for its flush. */
+final class SpringTransactions implements ManagedTransactions {
+    static final SpringTransactions INSTANCE = new SpringTransactions();
+
+    /** Searching the synchronizations for each statement would be slow in a transaction that has many. */
+    private static final ThreadLocal<Marker> CURRENT = new ThreadLocal<>();
+
+    private SpringTransactions() {}
+
+    @Override
+    public Object current() {
+        return marker();
+    }
+
+    private static Marker marker() {
+        if (!TransactionSynchronizationManager.isActualTransactionActive() || !TransactionSynchronizationManager.isSynchronizationActive()) {
+            return null;
+        }
+        var marker = CURRENT.get();
+        // A JTA transaction may complete on another thread, which cannot remove its marker from this one.
+        if (marker == null || marker.isCompleting && !TransactionSynchronizationManager.getSynchronizations().contains(marker)) {
+            marker = new Marker();
+            TransactionSynchronizationManager.registerSynchronization(marker);
+            CURRENT.set(marker);
+        }
+        return marker;
+    }
+
+    @Override
+    public void afterCompletion(Runnable action) {
+        marker().actions.add(action);
+    }
+
+    @Override
+    public void setRollbackOnly(LostOwnershipException cause) {
+        marker().refusal = cause;
+    }
+
+    /** Stands for one transaction, for which Spring has no key. */
+    private static final class Marker implements TransactionSynchronization {
+        final List<Runnable> actions = new CopyOnWriteArrayList<>();
+        volatile boolean isCompleting;
+        volatile LostOwnershipException refusal;
+
+        @Override
+        public void suspend() {
+            CURRENT.remove();
+        }
+
+        @Override
+        public void resume() {
+            CURRENT.set(this);
+        }
+
+        @Override
+        public void beforeCommit(boolean readOnly) {
+            if (refusal != null) {
+                throw new TransactionSystemException("this transaction was refused, and cannot commit", refusal);
+            }
+        }
+
+        @Override
+        public void beforeCompletion() {
+            isCompleting = true;
+        }
+
+        @Override
+        public void afterCompletion(int status) {
+            isCompleting = true;
+            if (CURRENT.get() == this) {
+                CURRENT.remove();
+            }
+            actions.forEach(Runnable::run);
+        }
+    }
+}

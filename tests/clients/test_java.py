@@ -1,0 +1,63 @@
+"""The cases for Java's own API. They are the public methods of workers/java/*Cases.java, and print their stack traces to the worker's standard error."""
+
+import re
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from libraries import Libraries
+from session import WORKER_OF, MySqlRun, Run, Session
+
+pytestmark = pytest.mark.unreleased
+ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in ["jdbc-mariadb", "jdbc-mysql"]]
+# It needs a process that has not logged the warning yet.
+WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
+
+
+def cases(*classes: str) -> list[str]:
+    sources = {name: (Path(__file__).parent / f"workers/java/{name}.java").read_text() for name in classes}
+    found = [f"{name}.{method}" for name, source in sources.items() for method in re.findall(r"^    public void (\w+)\(\)", source, re.MULTILINE)]
+    return [case for case in found if case != WARNING]
+
+
+@pytest.fixture
+def run_case(access: str, run: Run, worker_port: Callable[[str], int]) -> Callable[..., None]:
+    def run_on(case: str, port: int | None = None) -> None:
+        server = (run.server.port, "shop") if isinstance(run, MySqlRun) else (run.database.info.port, run.database.info.dbname)
+        with closing(Session(port or worker_port(WORKER_OF[access]))) as session:
+            session.ok("case", access, *server, run.key, "direct", *case.split("."))
+
+    return run_on
+
+
+@pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases"))
+@pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
+def test_jdbc(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
+
+
+@pytest.mark.parametrize("case", cases("LockCases"))
+@pytest.mark.parametrize("access", ["jdbc"])
+def test_locks(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
+
+
+@pytest.mark.parametrize("access", ["jdbc"])
+def test_the_warning(run_case: Callable[..., None], libraries: Libraries) -> None:
+    with libraries.worker("java", {}) as port:
+        run_case(WARNING, port)
+
+
+@pytest.mark.parametrize("case", cases("JtaCases"))
+@pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
+def test_jta(run_case: Callable[..., None], worker_port: Callable[[str], int], case: str) -> None:
+    """Only the starter's worker has Hibernate and a transaction manager."""
+    run_case(case, worker_port("spring4"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases", "LockCases"))
+@pytest.mark.parametrize("access", ["jdk8"])
+def test_java_8(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
