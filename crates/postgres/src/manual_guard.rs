@@ -11,9 +11,10 @@ use super::{
     BoundaryRef, Session,
     audit::publications,
     guard::{
+        checked,
         names::ObjectNames,
         opening,
-        removal::{self, Purged},
+        removal::{self, Purged, Removed},
         script,
         template::Epochs,
     },
@@ -35,8 +36,14 @@ impl ManualGuard for PostgresManualGuard {
             (false, true) => Epochs::Tokens,
             (false, false) => Epochs::Operator,
         };
-        let template = script_template(reference, postgres, mode, operator, epochs);
+        let mut template = script_template(reference, postgres, mode, operator, epochs);
+        template.layout = template.layout.with_additions(&request.additions.postgres);
         if let Some(worker) = worker_role {
+            if template.layout.lists_no_tables() {
+                return Err("--worker-role: the boundary lists no table that the role could be given: add \
+                            spec.postgres.sharedTables first"
+                    .to_owned());
+            }
             if postgres.shared_with.iter().any(|role| role == worker) || worker == operator {
                 return Err(format!(
                     "--worker-role: {worker:?} is the operator's role or in sharedWith: choose a new name"
@@ -44,9 +51,12 @@ impl ManualGuard for PostgresManualGuard {
             }
             return Ok(script::worker_role(&template, worker));
         }
+        checked::require_keys(&template).map_err(|error| error.to_string())?;
+        let role =
+            if template.layout.lists_no_tables() { "an administrator" } else { "the owner of the tables" };
         Ok(format!(
             "-- The guard of WriteBoundary {namespace}/{boundary}, mode {mode:?}, by fencedlock {}.\n\
-             -- Apply it as the owner of the tables: psql URL -f FILE. That role needs CREATE on the \
+             -- Apply it as {role}: psql URL -f FILE. That role needs CREATE on the \
              database, or on schema fencedlock if it exists.\n\
              -- The script is a single statement, so it is applied atomically.\n\n{}",
             env!("CARGO_PKG_VERSION"),
@@ -72,10 +82,16 @@ impl ManualGuard for PostgresManualGuard {
             let RemovalRequest { connection, namespace, boundary, .. } = *request;
             let mut session = connect(connection).await.map_err(|error| error.to_string())?;
             let names = ObjectNames::new(namespace, boundary, "");
-            let tables = removal::remove(&mut session, &names).await.map_err(|error| error.to_string())?;
-            let warning = if tables.is_empty() { warn_of_other_guards(&session).await? } else { None };
-            let summary = if tables.is_empty() {
+            let Removed { tables, had_checks } =
+                removal::remove(&mut session, &names).await.map_err(|error| error.to_string())?;
+            let found_nothing = tables.is_empty() && !had_checks;
+            let warning = if found_nothing { warn_of_other_guards(&session).await? } else { None };
+            let summary = if found_nothing {
                 format!("no table of this database has a guard of {namespace}/{boundary}")
+            } else if tables.is_empty() {
+                format!(
+                    "removed the guard of {namespace}/{boundary}: a former owner's transactions are no longer refused"
+                )
             } else {
                 format!(
                     "removed the guard of {namespace}/{boundary}: any role with write privileges can write \

@@ -14,8 +14,8 @@ use crate::{
     Session,
     connection::session::is_transient,
     guard::{
-        GuardTemplate, GuardedTable, InstalledGuard,
-        names::{CHECK_KEY, CONDITION, SCHEMA, SWEEP, TAKE, TAKE_KEY},
+        GuardTemplate, GuardedTable, InstalledGuard, checked,
+        names::{CHECK_KEY, CONDITION, ENTER, SCHEMA, SWEEP, TAKE, TAKE_KEY},
     },
 };
 
@@ -108,9 +108,13 @@ pub(crate) async fn read(
         ["fence", "epoch", "claim", "floor", "keys", "extended", "claim_seen", "last_claim", "opened"]
             .map(|object| names.plain(object))
             .to_vec();
-    let functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
+    let mut functions: Vec<_> = ["activate", "guard", "judge", SWEEP, CHECK_KEY, CONDITION]
         .map(|object| names.plain(object))
         .to_vec();
+    if template.layout.lists_no_tables() {
+        functions.push(names.plain(ENTER));
+        functions.extend(checked::SHARED_FUNCTIONS.map(str::to_owned));
+    }
     let writers = &spec.writer_roles;
     let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();
 

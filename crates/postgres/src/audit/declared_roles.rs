@@ -1,7 +1,7 @@
-//! Checks that the roles in a spec exist, and that the probes can write as them.
+//! Checks that the roles in a spec exist, and that the probes can write its tables as them.
 
 use fencedlock_core::{
-    api::{Fix, FixExt, PostgresBoundary, Problem, ProblemExt, conditions::reason},
+    api::{Fix, FixExt, PostgresBoundary, PostgresBoundaryExt, Problem, ProblemExt, conditions::reason},
     util::sql::render,
 };
 use fencedlock_rules::SetupFault;
@@ -27,7 +27,9 @@ pub(crate) async fn problems(session: &Session, spec: &PostgresBoundary) -> Resu
     let mut problems = Vec::new();
     for (field, roles) in [("writerRoles", &spec.writer_roles), ("sharedWith", &spec.shared_with)] {
         if !roles.is_empty() {
-            problems.extend(session.prepared(&sql, &[roles]).await?.iter().map(|row| describe(field, row)));
+            let rows = session.prepared(&sql, &[roles]).await?;
+            let rows = rows.iter().filter(|row| spec.declared().has_tables() || row.get("is_missing"));
+            problems.extend(rows.map(|row| describe(field, row)));
         }
     }
     Ok(problems)

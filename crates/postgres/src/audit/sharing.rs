@@ -1,7 +1,7 @@
-//! Finds out which declared roles can write without a claim, through `sharedWith` or as a table's owner. Such a
-//! role is a limit that can be accepted, not a bypass: many applications have only one role.
+//! Finds out which declared roles can write without a claim, through `sharedWith`, as a table's owner, or because no
+//! table is listed. Such a role is a limit that can be accepted, not a bypass: many applications have only one role.
 
-use fencedlock_core::api::{LimitName, PostgresBoundary};
+use fencedlock_core::api::{LimitName, PostgresBoundary, PostgresBoundaryExt};
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     StoreError, sql_rules,
@@ -23,6 +23,11 @@ use crate::{
 const OWN_ROLE: &str = "give the workers a role of their own (fencedlock guard print --worker-role NAME), or \
                         accept the limit in spec.riskAcceptance.covers";
 
+/// That limit of a boundary without tables.
+const NO_TRIGGERS: &str = "the boundary lists no table, so a write outside a checked transaction is admitted: accept \
+                           the limit in spec.riskAcceptance.covers, or add spec.postgres.sharedTables and give the \
+                           workers a role of their own";
+
 /// A writer that is, or can become, a role in `sharedWith`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct SharingWriter {
@@ -37,7 +42,8 @@ struct SharingWriter {
 struct OwningRole {
     role: String,
     owner: String,
-    table: String,
+    /// `None` if the boundary lists no table.
+    table: Option<String>,
 }
 
 /// The ways in which declared roles can write without a claim.
@@ -57,7 +63,10 @@ impl Sharing {
     ) -> Result<Self, StoreError> {
         let declared = declared_roles(spec);
         let rows = session
-            .prepared(include_str!("../queries/owning_roles.sql"), &[&oids(installed), &declared])
+            .prepared(
+                include_str!("../queries/owning_roles.sql"),
+                &[&oids(installed), &declared, &!spec.declared().has_tables()],
+            )
             .await?;
         let owners: Vec<_> = rows
             .iter()
@@ -75,6 +84,9 @@ impl Sharing {
 
     /// The limit `UnclaimedWritesPass`, if it applies.
     pub(crate) fn limit(&self, spec: &PostgresBoundary) -> Option<Finding> {
+        if !spec.declared().has_tables() {
+            return Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, NO_TRIGGERS.to_owned()));
+        }
         let shared = self.writers.iter().find(|writer| writer.is_inherited).map(|writer| {
             let SharingWriter { role, shared, .. } = writer;
             let through = if role == shared { String::new() } else { format!(" through role {shared:?}") };
@@ -82,9 +94,10 @@ impl Sharing {
         });
         let owning = self.owners.iter().find(|owning| spec.writer_roles.contains(&owning.role));
         let cause = shared.or_else(|| {
-            owning.map(|OwningRole { role, table, .. }| {
-                format!("writer {role:?} owns table {table}, so it can disable the guard and write without a claim")
-            })
+            let (role, table) = owning.and_then(|owning| Some((&owning.role, owning.table.as_ref()?)))?;
+            Some(format!(
+                "writer {role:?} owns table {table}, so it can disable the guard and write without a claim"
+            ))
         })?;
         Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, format!("{cause}: {OWN_ROLE}")))
     }
@@ -150,8 +163,14 @@ async fn sharing_writers(
 /// role in `sharedWith` would be `Enforced` beside an unused writer role.
 pub(crate) fn no_claim_seen(template: &GuardTemplate, record: &FenceRecord) -> Option<Finding> {
     let is_seen = record.claim_seen == Some(template.layout.writers_hash());
-    (template.has_other_writers() && !is_seen)
-        .then(|| sql_rules::no_claim_seen("role", "spec.postgres.writerRoles"))
+    (template.awaits_claim() && !is_seen).then(|| {
+        if template.layout.lists_no_tables() {
+            let detail = "no role in spec.postgres.writerRoles has called fencedlock.take_checked yet, so the workers may \
+                          be running without the library: run a worker once";
+            return Finding::limit(LimitName::NoClaimSeen, detail);
+        }
+        sql_rules::no_claim_seen("role", "spec.postgres.writerRoles")
+    })
 }
 
 pub(crate) fn declared_roles(spec: &PostgresBoundary) -> Vec<&str> {

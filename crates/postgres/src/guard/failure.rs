@@ -7,7 +7,7 @@ use fencedlock_core::util::text::and_more;
 use fencedlock_store::StoreError;
 
 use super::{
-    names::{CHECK_KEY, KEY_FUNCTIONS, ObjectNames, SCHEMA},
+    names::{CHECK_KEY, ENTER, KEY_FUNCTIONS, ObjectNames, SCHEMA},
     template::IGNORE_ERRORS,
 };
 use crate::Session;
@@ -75,11 +75,11 @@ fn describe_first(lost: &[LostPrivilege]) -> Option<String> {
 }
 
 async fn lost_privileges(session: &Session, names: &ObjectNames) -> Result<Vec<LostPrivilege>, StoreError> {
-    let functions = ["guard", "judge", CHECK_KEY].map(|function| names.plain(function));
+    let functions = ["guard", "judge", CHECK_KEY, ENTER].map(|function| names.plain(function));
     let mut objects = Vec::new();
     for names in [names, &names.canary()] {
         objects.extend(names.all_plain());
-        objects.extend(KEY_FUNCTIONS.map(|function| names.plain(function)));
+        objects.extend(KEY_FUNCTIONS.into_iter().chain([ENTER]).map(|function| names.plain(function)));
     }
     let sql = include_str!("../queries/lost_privileges.sql");
     let rows = session.prepared(sql, &[&SCHEMA, &functions.as_slice(), &objects, &IGNORE_ERRORS]).await?;

@@ -12,6 +12,7 @@ use postgres_protocol::escape::escape_identifier;
 use tokio_postgres::{GenericClient, Row, Transaction, error::SqlState, types::Oid};
 
 use super::{
+    checked,
     installed::{Declaration, InstalledGuard, NOT_YET_CREATED},
     installed_hash,
     layout::{Layout, nullable_text},
@@ -112,7 +113,13 @@ pub(crate) async fn install(
     let locked = oids(guarded().filter(|table| starts_enforcing || table.needs_trigger()));
     let rows: Vec<_> = before.tables_to_repair().map(|table| trigger_row(&template.layout, table)).collect();
     let changes = (!rows.is_empty()).then(|| template.attach(&format!("values {}", rows.join(", "))));
-    let changes = format!("{}; {}", changes.unwrap_or_default(), template.switch_fences());
+    let changes = format!(
+        "{}; {} {}",
+        changes.unwrap_or_default(),
+        checked::marker(template),
+        template.switch_fences()
+    );
+    let locked = checked::tables_to_lock(template, &oid_array(&locked));
     change_locked(&transaction, template, &locked, &changes).await?;
     let guarded: Vec<Oid> =
         oids(guarded()).into_iter().chain(before.missing.iter().map(|_| NOT_YET_CREATED)).collect();
@@ -157,7 +164,8 @@ async fn attach_one(
     let sql = |error: tokio_postgres::Error| InstallError::from(&error);
     let transaction = begin(session).await.map_err(sql)?;
     check_privileges(&transaction, &[oid]).await?;
-    change_locked(&transaction, template, &[oid], &template.attach_or_release(&oid_array(&[oid]))).await?;
+    let table = oid_array(&[oid]);
+    change_locked(&transaction, template, &table, &template.attach_or_release(&table)).await?;
     let record = format!(
         "update {} set guarded = array_remove(guarded, $1) || array(select tgrelid from pg_trigger where \
          tgrelid = $1 and tgname = $2 and tgenabled <> 'D') where guard = $3 and generation = $4",
@@ -171,14 +179,15 @@ async fn attach_one(
     transaction.commit().await.map_err(sql)
 }
 
-/// Locks the tables and runs `changes`. An error is caught in the server, and so stays out of its log.
+/// Locks the tables, an expression of type `oid[]`, and runs `changes`. An error is caught in the server, and so
+/// stays out of its log.
 async fn change_locked(
     transaction: &Transaction<'_>,
     template: &GuardTemplate,
-    tables: &[Oid],
+    tables: &str,
     changes: &str,
 ) -> Result<(), InstallError> {
-    let lock = template.lock_tables(&oid_array(tables), RETRY_FOR);
+    let lock = template.lock_tables(tables, RETRY_FOR);
     let response = transaction.simple_query(&catch::block(None, &format!("{lock}; {changes}"))).await;
     catch::caught_error(&response.map_err(|error| InstallError::from(&error))?).map_or(Ok(()), |blocked| {
         let is_busy = blocked.code == SqlState::LOCK_NOT_AVAILABLE.code();

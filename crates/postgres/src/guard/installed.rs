@@ -11,10 +11,12 @@ use k8s_openapi::jiff::Timestamp;
 use tokio_postgres::types::Oid;
 
 use super::{
+    checked::SharedChecks,
     failure,
+    layout::Checks,
     names::{FUNCTIONS, OPENED, ObjectNames},
     tables::{GuardedTable, KeyCheck, MissingTable},
-    template::{Epochs, GuardTemplate, IGNORE_ERRORS},
+    template::{Epochs, GuardTemplate, IGNORE_ERRORS, Version},
 };
 
 /// The entry in the fence's list of guarded tables for a declared table that did not exist at installation.
@@ -79,6 +81,7 @@ pub(crate) struct KeyState {
     pub(crate) do_epochs_rise: bool,
     /// Whether the shared functions exist, which find a lock's functions by its name.
     pub(super) has_shared_functions: bool,
+    pub(super) shared_checks: SharedChecks,
 }
 
 /// The state for owners that take the fence themselves.
@@ -285,6 +288,19 @@ impl InstalledGuard {
         if is_for_declaration && template.has_keys() && record.keys.is_none() {
             differences.altered.push("the table of the keys' fences is missing".to_owned());
         }
+        // Triggers rely on neither function, and another role may own them.
+        let lacks_checks = template.has_keys()
+            && template.version == Version::Current
+            && record.keys.is_some_and(|keys| match keys.shared_checks {
+                SharedChecks::Missing => true,
+                SharedChecks::Altered => template.layout.checks != Checks::Triggers,
+                SharedChecks::Intact => false,
+            });
+        if is_up_to_date && lacks_checks && template.layout.checks != Checks::Triggers {
+            differences.altered.push(
+                "function fencedlock.enter or fencedlock.take_checked is missing or was altered".to_owned(),
+            );
+        }
         let has_shared_functions = match template.epochs {
             Epochs::Operator => true,
             Epochs::Tokens => record.takes.has_shared_functions,
@@ -293,6 +309,7 @@ impl InstalledGuard {
         differences.is_incomplete = !is_up_to_date
             || self.failure().is_some()
             || !has_shared_functions
+            || lacks_checks
             || record.lock != template.names.lock
             || template.mode == GuardMode::Enforce && !self.has_canary
             || self.lacks_trigger()

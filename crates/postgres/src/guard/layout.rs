@@ -1,6 +1,9 @@
 //! The tables and roles of a declaration, as the guard's SQL needs them. Pure.
 
-use fencedlock_core::{api::PostgresBoundary, util::digest::hash};
+use fencedlock_core::{
+    api::{PostgresAdditions, PostgresBoundary, PostgresBoundaryExt},
+    util::digest::hash,
+};
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use sha2::Digest;
 
@@ -17,11 +20,25 @@ pub(crate) struct DeclaredTable {
     pub(crate) key_column: Option<String>,
 }
 
+/// What checks a worker's claim.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Checks {
+    /// The triggers of the declared tables.
+    #[default]
+    Triggers,
+    /// The triggers, and the worker's call of `enter`.
+    Both,
+    /// Only the worker's call of `enter`: the boundary lists no table.
+    Transactions,
+}
+
 /// The tables that a guard protects, and the roles that write them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
     pub(crate) tables: Vec<DeclaredTable>,
-    /// Whether the tables are `sharedTables`.
+    pub(crate) checks: Checks,
+    /// Whether the tables are `sharedTables`. Without any, every table is shared with every role, so the triggers of an
+    /// earlier declaration refuse no other writer until they are released.
     pub(crate) is_shared: bool,
     pub(crate) writers: Vec<String>,
     pub(crate) shared_with: Vec<String>,
@@ -48,12 +65,27 @@ impl Layout {
             key_column: table.key_column.clone(),
         });
         let is_shared = !spec.shared_tables.is_empty();
+        let has_tables = spec.declared().has_tables();
         Self {
             tables: exclusive.chain(shared).collect(),
-            is_shared,
+            checks: if has_tables { Checks::Triggers } else { Checks::Transactions },
+            is_shared: is_shared || !has_tables,
             writers: spec.writer_roles.clone(),
             shared_with: if is_shared { spec.shared_with.clone() } else { Vec::new() },
         }
+    }
+
+    /// Adds the fields that [`PostgresBoundary`] lacks.
+    pub(crate) fn with_additions(mut self, additions: &PostgresAdditions) -> Self {
+        if self.checks == Checks::Triggers && additions.transactions.is_some() {
+            self.checks = Checks::Both;
+        }
+        self
+    }
+
+    /// Whether no trigger checks the workers.
+    pub(crate) fn lists_no_tables(&self) -> bool {
+        self.checks == Checks::Transactions
     }
 
     /// The layout of the canary, which has one table with the same kind of guard.
@@ -76,12 +108,14 @@ impl Layout {
         format!("spec.postgres.{}[{index}]", if self.is_shared { "sharedTables" } else { "tables" })
     }
 
-    /// The value with which the guard records a claim by one of these writer roles.
+    /// The value with which the guard records a claim by one of these writer roles. A take is no evidence for
+    /// triggers, nor a trigger for checked transactions, so their values differ.
     pub(crate) fn writers_hash(&self) -> i64 {
         let mut writers: Vec<_> = self.writers.iter().map(String::as_str).collect();
         writers.sort_unstable();
         let digest = sha2::Sha256::digest(hash(writers));
-        digest[..7].iter().fold(0, |number, byte| number << 8 | i64::from(*byte))
+        let number = digest[..7].iter().fold(0, |number, byte| number << 8 | i64::from(*byte));
+        number + i64::from(self.lists_no_tables())
     }
 
     /// The schema and name of each table that a wildcard excepts.
@@ -105,7 +139,13 @@ impl Layout {
             ("@writers_hash@", self.writers_hash().to_string()),
             ("@session_role@", SESSION_ROLE.to_owned()),
             ("@is_writer@", inherits_any(&self.writers)),
-            ("@is_other_writer@", inherits_any(&self.shared_with)),
+            (
+                "@is_other_writer@",
+                if self.lists_no_tables() { "true".to_owned() } else { inherits_any(&self.shared_with) },
+            ),
+            ("@writers@", text_array(self.writers.iter().map(Some))),
+            ("@lists_no_tables@", self.lists_no_tables().to_string()),
+            ("@checks_transactions@", (self.checks != Checks::Triggers).to_string()),
             ("@has_claim@", escape_literal(HAS_CLAIM)),
             ("@shared_with@", format!("array[{}]", shared_with.join(", "))),
         ]

@@ -44,6 +44,8 @@ pub(crate) const TAKE_KEY: &str = "take_key";
 /// The functions that the workers of a lock with `epochs: Database` call. They are named after the lock, so
 /// that a call finds them without searching the catalogue.
 pub(crate) const KEY_FUNCTIONS: [&str; 3] = ["ticket", TAKE_KEY, "extend_key"];
+/// The function that checks a transaction. It is named after the lock too.
+pub(crate) const ENTER: &str = "enter";
 pub(crate) const RELATIONS: [&str; 9] =
     ["fence", "epoch", "claim", "let_in", "refused", "last", "seen", "floor", "refused_takes"];
 /// The relations that only some guards have, or only those of later versions.
@@ -85,7 +87,7 @@ impl ObjectNames {
 
     /// The plain name of an object.
     pub(crate) fn plain(&self, object: &str) -> String {
-        if KEY_FUNCTIONS.contains(&object) {
+        if KEY_FUNCTIONS.contains(&object) || object == ENTER {
             return format!("{}{object}", self.lock_function_prefix());
         }
         format!("{}_{object}", self.base)

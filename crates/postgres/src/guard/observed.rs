@@ -27,7 +27,7 @@ pub(crate) async fn writers(
     let writer = |row: &Row| {
         with_fields!(ObservedWriter {
             role: row.get("role"),
-            target: Some(shorten(row.get("target"), MAX_TARGET)),
+            target: row.get::<_, Option<&str>>("target").map(|target| shorten(target, MAX_TARGET)),
             count: u64::try_from(row.get::<_, i64>("count")).ok(),
             last_at: row
                 .get::<_, Option<i64>>("second")

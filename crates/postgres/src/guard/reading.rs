@@ -8,6 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use postgres_protocol::escape::escape_literal;
 
 use super::{
+    checked::SharedChecks,
     installed::{FenceRecord, InstalledGuard, KeyState, OPEN, OpenState, RefusedWriter, TakeState},
     names::{FUNCTIONS, HOME, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
     tables::{self, GuardedTable},
@@ -96,7 +97,10 @@ pub(crate) async fn read_record(
              `fencedlock guard print`"
         )));
     }
-    let mut values = vec![("@fence@".to_owned(), names.object("fence"))];
+    let mut values = vec![
+        ("@fence@".to_owned(), names.object("fence")),
+        ("@are_shared_checks_intact@".to_owned(), SharedChecks::query()),
+    ];
     values.extend(
         [
             "epoch",
@@ -145,6 +149,7 @@ pub(crate) async fn read_record(
             is_unlogged,
             do_epochs_rise: row.get("do_epochs_rise"),
             has_shared_functions: row.get("has_shared_key_functions"),
+            shared_checks: SharedChecks::new(row.get("are_shared_checks_intact")),
         }),
         open_state: match (row.get("can_open"), row.get::<_, Option<i64>>("opened")) {
             (false, _) => OpenState::Unsupported,

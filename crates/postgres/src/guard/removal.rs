@@ -7,15 +7,24 @@ use tokio_postgres::{Transaction, types::Oid};
 
 use super::{
     borrowed_roles::BorrowedRoles,
+    checked::CALLER_CHECKS,
     installed::MANUAL_GENERATION,
     layout::Layout,
-    names::{CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE, TRIGGER_PREFIX},
+    names::{CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE, TAKE_KEY, TRIGGER_PREFIX},
     objects::{self, SchemaObject},
     read_record,
     template::GuardTemplate,
     transaction::begin,
 };
 use crate::{Session, connection::session::Reader, sql_error};
+
+/// The result of a removal.
+pub(crate) struct Removed {
+    /// The tables that had the trigger.
+    pub(crate) tables: Vec<String>,
+    /// Whether the guard checked transactions.
+    pub(crate) had_checks: bool,
+}
 
 /// The result of a purge.
 pub(crate) struct Purged {
@@ -28,17 +37,17 @@ pub(crate) struct Purged {
     pub(crate) drop_role: Option<String>,
 }
 
-/// Removes the guard permanently, and returns the tables that it guarded. The fence stays, so that a
-/// reinstalled guard continues above it. That installation voids the last claim, whichever version removed the guard.
-pub(crate) async fn remove(session: &mut Session, names: &ObjectNames) -> Result<Vec<String>, StoreError> {
+/// Removes the guard permanently. The fence stays, so that a reinstalled guard continues above it.
+/// That installation voids the last claim, whichever version removed the guard.
+pub(crate) async fn remove(session: &mut Session, names: &ObjectNames) -> Result<Removed, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
     let transaction = begin(session).await.map_err(sql)?;
     let roles =
         BorrowedRoles::owning(&transaction, &objects::of_boundary(&transaction, names).await?).await?;
-    let tables = remove_in(&transaction, names).await?;
+    let removed = remove_in(&transaction, names).await?;
     roles.give_back(&transaction).await?;
     transaction.commit().await.map_err(sql)?;
-    Ok(tables)
+    Ok(removed)
 }
 
 /// The names of the first few guard triggers in the database, which contain their boundaries' names.
@@ -113,9 +122,29 @@ async fn drop_schema(transaction: &Transaction<'_>) -> Result<Option<String>, St
     Ok(foreign.first().map(|first| format!("it contains {}{}", first.object, and_more(foreign.len() - 1))))
 }
 
-/// Drops the triggers, the canary's table and the functions that refuse writes. Returns the guarded tables.
-async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result<Vec<String>, StoreError> {
+/// Waits for the open checked transactions, and holds up new ones. Returns whether the guard checks transactions.
+async fn lock_out_checks(transaction: &Transaction<'_>, names: &ObjectNames) -> Result<bool, StoreError> {
     let sql = |error: tokio_postgres::Error| sql_error(&error);
+    let record = read_record(Reader::within(transaction), names).await?;
+    let Some(record) = record.filter(|record| record.keys.is_some()) else { return Ok(false) };
+    let mut names = names.clone();
+    names.lock = record.lock;
+    let checks = "select from pg_proc where oid = to_regproc($1) and strpos(prosrc, $2) > 0";
+    if transaction.query_opt(checks, &[&names.object(TAKE_KEY), &CALLER_CHECKS]).await.map_err(sql)?.is_none()
+    {
+        return Ok(false);
+    }
+    // Mode Observe locks `seen` first.
+    let lock = format!("lock table only {}, only {}", names.object("seen"), names.object("keys"));
+    transaction.batch_execute(&lock).await.map_err(sql)?;
+    Ok(true)
+}
+
+/// Drops the triggers, the canary's table and the functions that refuse writes.
+async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result<Removed, StoreError> {
+    let sql = |error: tokio_postgres::Error| sql_error(&error);
+    // Before the application's tables, in the order in which a checked transaction locks them.
+    let had_checks = lock_out_checks(transaction, names).await?;
     let trigger = names.trigger();
     let triggers = "select tgrelid::regclass::text as relation, tgname::text as name from pg_trigger \
                     where tgname in ($1, $2) and not tgisinternal order by 1";
@@ -160,5 +189,5 @@ async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result
             transaction.batch_execute(&format!("{unguarded}{drop_keys}")).await.map_err(sql)?;
         }
     }
-    Ok(unguarded)
+    Ok(Removed { tables: unguarded, had_checks })
 }

@@ -10,9 +10,9 @@ use fencedlock_core::{
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    install,
+    checked, install,
     installed::MANUAL_GENERATION,
-    names::{CONDITION, HOME, OPENED, ROLE_SEQUENCES, SCHEMA, SWEEP},
+    names::{CONDITION, HOME, KEY_FUNCTIONS, OPENED, ROLE_SEQUENCES, SCHEMA, SWEEP},
     tables::BEFORE_EVERY_STATEMENT,
     template::{Epochs, GuardTemplate},
 };
@@ -77,6 +77,11 @@ fn operator_privileges(template: &GuardTemplate) -> Vec<String> {
         // The probes set the canary's sequence to the epochs of their script.
         privileges.push(format!("update on sequence {}", canary.names.object("epoch")));
     }
+    if template.layout.lists_no_tables() {
+        // The probes run as the operator's own role.
+        let functions = KEY_FUNCTIONS.map(|function| canary.names.object(function));
+        privileges.push(format!("execute on function {}", functions.join(", ")));
+    }
     privileges
 }
 
@@ -93,7 +98,7 @@ fn fence_privileges(template: &GuardTemplate) -> Vec<String> {
         ),
         format!("execute on function {}(bigint, text)", list(&["activate"])),
     ];
-    if template.has_other_writers() {
+    if template.awaits_claim() {
         privileges.push(format!("select on sequence {}", list(&["claim_seen"])));
     }
     match template.epochs {
@@ -119,7 +124,8 @@ fn for_tables(template: &GuardTemplate) -> [String; 2] {
         ("@hash@", escape_literal(&template.expected_hash())),
         ("@readers@", template.grant_readers("current_setting('fencedlock.tables')::oid[]")),
         ("@after_removal@", template.after_removal()),
-        ("@lock_tables@", template.lock_tables(OUTDATED, RETRY_FOR)),
+        ("@lock_tables@", template.lock_tables(&checked::tables_to_lock(template, OUTDATED), RETRY_FOR)),
+        ("@marker@", checked::marker(template)),
         (
             "@body_hashes@",
             format!("array['{}', '{}']", sha256(&template.body("guard")), sha256(&template.body("judge"))),

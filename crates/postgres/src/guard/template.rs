@@ -10,9 +10,10 @@ use fencedlock_core::{
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    layout::{Layout, nullable_text},
+    checked,
+    layout::{Checks, Layout, nullable_text},
     names::{
-        CHECK_KEY, CONDITION, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
+        CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
         ROLE_SEQUENCES, SCHEMA, SLOTS, SWEEP, TAKE, TAKE_KEY,
     },
 };
@@ -44,7 +45,8 @@ impl Epochs {
 pub enum Version {
     /// It cannot be opened, records no time of the last claim, and admits an old snapshot under a single fence.
     Of5c6c9cb,
-    /// It refuses the same writes as the current one. Its `take` may terminate a reader of the guard's sequences.
+    /// It refuses the same writes as the current one. Its `take` may terminate a reader of the guard's sequences, and it
+    /// checks no transactions.
     Of812825b,
     Current,
 }
@@ -53,8 +55,8 @@ pub enum Version {
 pub(super) const IGNORE_ERRORS: &str = "exception when others then return null;\n";
 
 /// The functions that only some guards have, in the order in which they are hashed.
-pub(crate) const OPTIONAL_FUNCTIONS: [&str; 7] =
-    [TAKE, CHECK_KEY, SWEEP, KEY_FUNCTIONS[0], KEY_FUNCTIONS[1], KEY_FUNCTIONS[2], CONDITION];
+pub(crate) const OPTIONAL_FUNCTIONS: [&str; 8] =
+    [TAKE, CHECK_KEY, SWEEP, KEY_FUNCTIONS[0], KEY_FUNCTIONS[1], KEY_FUNCTIONS[2], CONDITION, ENTER];
 
 /// Everything that the templates are filled with.
 #[derive(Clone, Debug)]
@@ -105,7 +107,10 @@ impl GuardTemplate {
 
     /// The templates with which earlier versions installed the same declaration, newest first.
     pub(crate) fn earlier_versions(&self) -> impl Iterator<Item = Self> {
-        [Version::Of812825b, Version::Of5c6c9cb].into_iter().map(|version| Self { version, ..self.clone() })
+        let versions = [Version::Of812825b, Version::Of5c6c9cb].into_iter();
+        versions
+            .filter(|_| self.layout.checks == Checks::Triggers)
+            .map(|version| Self { version, ..self.clone() })
     }
 
     /// The template of the canary's guard.
@@ -183,10 +188,10 @@ impl GuardTemplate {
         let mut values = self.name_placeholders();
         let relations = ROLE_SEQUENCES.into_iter().chain(OPTIONAL_RELATIONS);
         values.extend(relations.flat_map(|object| self.relation(object)));
-        for object in KEY_FUNCTIONS.into_iter().chain([CHECK_KEY, CONDITION, SWEEP]) {
+        for object in KEY_FUNCTIONS.into_iter().chain([CHECK_KEY, CONDITION, SWEEP, ENTER]) {
             values.push((format!("@schema@.@{object}@"), names.object(object)));
         }
-        for object in ["guard", "judge", "keys", CHECK_KEY, CONDITION, TAKE_KEY] {
+        for object in ["guard", "judge", "keys", "fence", "seen", CHECK_KEY, CONDITION, TAKE_KEY, ENTER] {
             values.push((format!("@{object}_name@"), escape_literal(&names.object(object))));
         }
         let others = settings.into_iter().chain(self.layout.placeholders()).chain(extra.iter().cloned());
@@ -210,7 +215,7 @@ impl GuardTemplate {
             .map(|name| format!("create sequence if not exists {name} minvalue {} start 1;\n", i64::MIN))
             .collect();
         let mut sql = self.fill(include_str!("../sql/guard.sql"), &[]) + &slots.concat();
-        if self.has_other_writers() {
+        if self.awaits_claim() {
             sql += &self.fill("create sequence if not exists @schema@.@claim_seen@ minvalue 0;\n", &[]);
         }
         if self.has_keys() {
@@ -219,10 +224,14 @@ impl GuardTemplate {
         sql
     }
 
-    /// Whether roles may write without a claim. The triggers then have a condition that skips them, and the
-    /// guard records that a writer role has used a valid claim.
+    /// Whether roles may write without a claim. The triggers then have a condition that skips them.
     pub(crate) const fn has_other_writers(&self) -> bool {
         !self.layout.shared_with.is_empty()
+    }
+
+    /// Whether the guard records that a writer role has used a valid claim, because nothing else shows that.
+    pub(crate) fn awaits_claim(&self) -> bool {
+        self.has_other_writers() || self.layout.lists_no_tables()
     }
 
     /// The body of a function.
@@ -255,6 +264,9 @@ impl GuardTemplate {
             (CHECK_KEY, _, true) => include_str!("../sql/keys/check_key.plpgsql"),
             (CHECK_KEY, _, false) => "begin return null; end",
             (CONDITION, ..) => include_str!("../sql/condition.plpgsql"),
+            (ENTER, GuardMode::Enforce, _) => include_str!("../sql/transactions/enter_enforce.plpgsql"),
+            (ENTER, GuardMode::Observe, _) => include_str!("../sql/transactions/enter_observe.plpgsql"),
+            (SWEEP, ..) if self.version < Version::Current => include_str!("../sql/previous/sweep.plpgsql"),
             (SWEEP, ..) => include_str!("../sql/keys/sweep.plpgsql"),
             ("ticket", ..) => include_str!("../sql/keys/ticket.plpgsql"),
             (TAKE_KEY, ..) => include_str!("../sql/keys/take_key.plpgsql"),
@@ -275,6 +287,7 @@ impl GuardTemplate {
     /// The template text that replaces a line of a function's template, if the line names a fragment.
     fn fragment(&self, line: &str) -> Option<&'static str> {
         let (is_current, is_oldest) = (self.version == Version::Current, self.version == Version::Of5c6c9cb);
+        let has_checked_claims = self.layout.checks != Checks::Triggers;
         let (is_needed, text) = match line {
             "@admit_other_writers@" => {
                 (self.layout.is_shared, include_str!("../sql/fragments/admit_other_writers.plpgsql"))
@@ -305,6 +318,12 @@ impl GuardTemplate {
             "@check_key_snapshot@" => {
                 (is_current, include_str!("../sql/fragments/check_key_snapshot.plpgsql"))
             }
+            "@require_checks@" => {
+                (has_checked_claims, include_str!("../sql/fragments/require_checks.plpgsql"))
+            }
+            "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
+            "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
+            "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
             // A SELECT from the sequence takes a weaker lock than the guard does.
             "@and_is_lock_of_guard@" => (is_current, "       and l.mode = 'RowExclusiveLock'\n"),
             _ => return None,
@@ -318,6 +337,7 @@ impl GuardTemplate {
             TAKE => self.epochs == Epochs::Tokens,
             CHECK_KEY => self.layout.has_key_column(),
             CONDITION => self.has_other_writers(),
+            ENTER => self.has_keys() && self.version == Version::Current,
             _ => self.has_keys(),
         };
         FUNCTIONS.into_iter().chain(OPTIONAL_FUNCTIONS.into_iter().filter(is_declared))
@@ -361,10 +381,12 @@ impl GuardTemplate {
                     format!("select on sequence {}", self.names.object("floor")),
                 ],
             ),
-            Epochs::Database => self.grant_to_writers(
-                include_str!("../sql/keys/by_lock.plpgsql"),
-                &[format!("execute on function {key_functions}")],
-            ),
+            Epochs::Database => {
+                self.grant_to_writers(
+                    include_str!("../sql/keys/by_lock.plpgsql"),
+                    &[format!("execute on function {key_functions}")],
+                ) + &checked::functions(self)
+            }
         };
         self.fill(&parts.concat(), &values) + &for_owners
     }
@@ -427,12 +449,17 @@ impl GuardTemplate {
     }
 
     /// Lets the owners of the guarded tables read what is in the schema: pg_dump reads all of it. Lets the
-    /// guard's functions use their sequences.
+    /// guard's functions use their sequences. If no table is listed, those that the writers may write count.
     pub(crate) fn grant_readers(&self, tables: &str) -> String {
+        let tables = if self.layout.lists_no_tables() {
+            format!("array({})", self.fill(include_str!("../queries/written_tables.sql"), &[]))
+        } else {
+            tables.to_owned()
+        };
         // These names need no quotes in an array.
         let objects = [self.names.all_plain(), self.names.canary().all_plain()].concat().join(",");
         let values = [
-            ("@tables@", tables.to_owned()),
+            ("@tables@", tables),
             ("@canary_take_key_name@", escape_literal(&self.names.canary().object(TAKE_KEY))),
             ("@base@", escape_literal(&self.names.plain(""))),
             ("@objects@", escape_literal(&format!("{{{objects}}}"))),
@@ -494,6 +521,21 @@ impl GuardTemplate {
     }
 }
 
+/// Without triggers, a take is the evidence that the workers use the guard.
+const RECORD_TAKE: &str = concat!(
+    include_str!("../sql/fragments/record_login.plpgsql"),
+    include_str!("../sql/fragments/record_claim.plpgsql"),
+    include_str!("../sql/fragments/record_claim_time.plpgsql")
+);
+
+/// So is a checked transaction, because a hold may last for days.
+const RECORD_ENTRY: &str = concat!(
+    include_str!("../sql/fragments/skip_recorded_claim.plpgsql"),
+    include_str!("../sql/fragments/record_login.plpgsql"),
+    include_str!("../sql/fragments/record_claim.plpgsql"),
+    include_str!("../sql/fragments/record_claim_time.plpgsql")
+);
+
 /// The condition that a write has one claim for the lock, and that it is the owner's.
 const CLAIM_IS_CURRENT: &str = "(select count(*) = 1 and bool_and(hashtextextended(c, 0) = \
     pg_sequence_last_value(@claim_oid@)) from unnest(string_to_array(claims, chr(10))) c where starts_with(c, \
@@ -533,7 +575,9 @@ mod tests {
         let shared = Layout::new(&serde_json::from_value(shared).unwrap());
         for mode in [GuardMode::Observe, GuardMode::Enforce] {
             for epochs in [Epochs::Operator, Epochs::Tokens, Epochs::Database] {
-                for layout in [Layout::default(), shared.clone()] {
+                let checked =
+                    [Checks::Both, Checks::Transactions].map(|checks| Layout { checks, ..shared.clone() });
+                for layout in [Layout::default(), shared.clone()].into_iter().chain(checked) {
                     let real = GuardTemplate { layout, epochs, ..template(names.clone(), mode) };
                     assert_is_complete(&real.for_canary());
                     assert_is_complete(&real);
@@ -552,6 +596,8 @@ mod tests {
             template.guarded_tables(),
             template.unguarded_take(),
             template.after_removal(),
+            template.grant_readers("null"),
+            checked::marker(template),
             template.lock_tables("null", Duration::ZERO),
         ] {
             assert_eq!(placeholder.find(&text), None, "{text}");

@@ -11,7 +11,7 @@ use crate::{
     Session,
     audit::{bypass, publications::Publication},
     guard,
-    guard::{Epochs, activate, install, install::InstallError},
+    guard::{Epochs, activate, checked, install, install::InstallError},
 };
 
 impl Postgres {
@@ -126,6 +126,10 @@ impl Postgres {
     /// does not exist is skipped: the next owner may be the migration that creates it.
     async fn ensure_guard(&self, session: &mut Session) -> Result<(), StoreError> {
         let template = self.template(session, Epochs::Operator);
+        if template.layout.lists_no_tables() {
+            // Nothing would check the owner of a Lease.
+            checked::require_keys(&template)?;
+        }
         let installed = guard::read_without_canary(session.reader(), &template).await?;
         if self.mode == GuardMode::Observe && installed.record.is_some() && !installed.has_keys() {
             return Ok(());

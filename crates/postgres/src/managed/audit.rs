@@ -52,6 +52,8 @@ impl GuardAudit {
         sharing.adjust(spec, &mut access);
         let exemptions = Exemptions::read(session, spec, exempt_members_of).await?;
         let logins = match template.mode {
+            // Without triggers, no login needs a claim.
+            GuardMode::Observe if template.layout.lists_no_tables() => Some(RefusedLogins::default()),
             GuardMode::Observe => Some(logins::read(session, spec, installed).await?),
             GuardMode::Enforce => None,
         };

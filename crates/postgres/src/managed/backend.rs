@@ -115,7 +115,7 @@ impl Postgres {
 
     pub(super) fn polled(&self) -> PolledBoundary {
         PolledBoundary {
-            template: GuardTemplate::for_reading(self.names.clone(), self.mode, Layout::new(&self.spec)),
+            template: GuardTemplate::for_reading(self.names.clone(), self.mode, self.layout()),
             spec: self.spec.clone(),
             managed: Some(self.declaration.clone()),
             auditor: Box::new(GuardAuditor {
@@ -123,6 +123,10 @@ impl Postgres {
             }),
             period: self.poll_period,
         }
+    }
+
+    fn layout(&self) -> Layout {
+        Layout::new(&self.spec).with_additions(&self.additions.postgres)
     }
 
     pub(super) fn patience(&self) -> Duration {
@@ -135,7 +139,7 @@ impl Postgres {
             names: self.names.clone(),
             mode: self.mode,
             operator: session.user.clone(),
-            layout: Layout::new(&self.spec),
+            layout: self.layout(),
             epochs,
             patience: self.patience(),
             defects: self.defects.clone(),
@@ -200,7 +204,7 @@ pub async fn remove(
     boundary: &str,
 ) -> Result<Vec<String>, StoreError> {
     let mut session = ConnectionConfig::read(&Connector::from(access.clone())).await?.connect().await?;
-    guard::removal::remove(&mut session, &ObjectNames::new(namespace, boundary, "")).await
+    Ok(guard::removal::remove(&mut session, &ObjectNames::new(namespace, boundary, "")).await?.tables)
 }
 
 /// The name of the trigger by which the guard of a boundary is known on its tables.

@@ -25,8 +25,8 @@ use crate::{
     audit::{event_triggers, sharing::Sharing},
     connection::settings::ConnectionConfig,
     guard,
-    guard::{Epochs, GuardTemplate, Version, failure, failure::Repair, install, keys, opening},
-    proof::{canary, probes},
+    guard::{Epochs, GuardTemplate, Version, checked, failure, failure::Repair, install, keys, opening},
+    proof::{canary, probes, transaction_probes},
     sql_error,
 };
 
@@ -71,6 +71,7 @@ impl Postgres {
             _ => guard::read_record(session.reader(), &self.names).await?,
         };
         let template = self.template(session, self.epochs(request.moved_by, record.as_ref()));
+        checked::require_keys(&template).map_err(ExamineError::VoidsProof)?;
         let installed = guard::read(session.reader(), &template).await?;
         let is_opened = self.is_opened(installed.record.as_ref());
         if is_opened && request.moved_by == MovedBy::Unknown {
@@ -183,13 +184,17 @@ impl Postgres {
     ) -> Result<(), StoreError> {
         // Prefer a writer that needs a claim, because more probes apply to it.
         let writers = self.spec.writer_roles.iter().map(String::as_str);
-        let writer = writers.min_by_key(|writer| sharing.admits_unclaimed(writer));
+        // Without tables, the operator joins no writer role: that would give it the application's privileges.
+        let lists_no_tables = template.layout.lists_no_tables();
+        let writer =
+            writers.min_by_key(|writer| sharing.admits_unclaimed(writer)).filter(|_| !lists_no_tables);
         // Stored after each step, so that a later error loses no failed probe.
         let answers =
             examination.answers.insert(probes::on_tables(session, template, installed, sharing).await?);
+        answers.extend(transaction_probes::on_guard(session, template).await?);
         // Without a writer role, the operator's role writes, and it is a member of the roles in `sharedWith`.
         let may_omit_claim =
-            writer.map_or_else(|| template.has_other_writers(), |writer| sharing.admits_unclaimed(writer));
+            writer.map_or_else(|| template.awaits_claim(), |writer| sharing.admits_unclaimed(writer));
         let prove = async {
             let mut results = ProbeResults::default();
             let run = async {
@@ -208,7 +213,7 @@ impl Postgres {
         };
         let kind = format!("{guard} {writer:?} {may_omit_claim}");
         self.database.prove_once((session, since, kind), answers, Box::pin(prove)).await?;
-        if writer.is_none() {
+        if self.spec.writer_roles.is_empty() {
             let reason = "spec.postgres.writerRoles is empty, so no probe can run: list the roles that \
                           your applications write as";
             answers.add(Probe::CurrentAccepted, Outcome::Inconclusive(reason.to_owned()));

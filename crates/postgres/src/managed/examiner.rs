@@ -20,7 +20,8 @@ use crate::{
     connection::settings::ConnectionConfig,
     guard,
     guard::{
-        Epochs, GuardTemplate, Version, activate, install, keys, observed, opening, roles_in_use, termination,
+        Epochs, GuardTemplate, Version, activate, checked, install, keys, observed, opening, roles_in_use,
+        termination,
     },
     monitor::snapshot::{Digests, digest},
     proof::takes,
@@ -229,6 +230,7 @@ impl Examiner<'_> {
             let note = failure.map(|error| format!("expired keys were not deleted: {error}"));
             self.examination.findings.add_notes(note);
         }
+        self.examination.findings.add_notes(checked::unchecked_claims(self.session, &self.template).await?);
         self.examination.keys = Some(keys::summary(self.session, &self.template, record).await?);
         Ok(())
     }

@@ -56,7 +56,7 @@ impl MarkerQuery {
         let counters = [
             ("refused", mode == Some(GuardMode::Observe)),
             ("refused_takes", record.takes.are_enabled || record.takes.refused > 0),
-            ("claim_seen", template.has_other_writers()),
+            ("claim_seen", template.awaits_claim()),
         ];
         let counters =
             counters.into_iter().chain(ROLE_SEQUENCES.map(|sequence| (sequence, record.records_roles)));

@@ -12,11 +12,11 @@ use fencedlock_store::{
 };
 use postgres_protocol::escape::escape_literal;
 
-use super::takes;
+use super::{takes, transaction_probes::enter};
 use crate::{
     Session,
     connection::{catch, catch::CaughtError},
-    guard::{Epochs, GuardTemplate, names::SCHEMA},
+    guard::{Epochs, GuardTemplate, checked, layout::Checks, names::SCHEMA},
     sql_error,
 };
 
@@ -57,7 +57,7 @@ impl<'a> PostgresCanary<'a> {
     }
 
     /// Runs the script of a proof, and the additional probes for this kind of guard. `may_omit_claim`: whether
-    /// the writer role is within `sharedWith`. Results are added as they come, so an error loses none.
+    /// the writer role needs no claim. Results are added as they come, so an error loses none.
     pub(crate) async fn prove(
         &mut self,
         profile: &Profile,
@@ -67,9 +67,13 @@ impl<'a> PostgresCanary<'a> {
         let mut steps = script(profile);
         if may_omit_claim {
             steps = steps.into_iter().filter_map(with_claim).collect();
+            let cause = if self.template.layout.lists_no_tables() {
+                "the boundary lists no table"
+            } else {
+                "the writer role is in sharedWith"
+            };
             for probe in [Probe::MissingClaimRefused, Probe::CleanConnection] {
-                let reason = "limit UnclaimedWritesPass: the writer role is in sharedWith";
-                answers.add(probe, Outcome::NotApplicable(reason.to_owned()));
+                answers.add(probe, Outcome::NotApplicable(format!("limit UnclaimedWritesPass: {cause}")));
             }
         }
         answers.extend(run::run_steps(self, &steps, &run::id()).await);
@@ -81,6 +85,9 @@ impl<'a> PostgresCanary<'a> {
                 answers.extend(takes::on_canary(self.control, &self.template, self.writer).await?);
             }
             Epochs::Database => self.probe_keys(answers).await?,
+        }
+        if self.template.layout.checks != Checks::Triggers {
+            self.probe_transactions(answers).await?;
         }
         Ok(())
     }
@@ -113,7 +120,10 @@ impl<'a> PostgresCanary<'a> {
         let issued = issued.max_by_key(|(number, ..)| (number.to_string() == *epoch, *number));
         let holder = issued.and_then(|(.., claim)| claim.rsplit('@').next()).unwrap_or(holder);
         let foreign = if *foreign { "-other" } else { "" };
-        Some(format!("{}{foreign}={epoch}@{holder}", self.template.names.lock))
+        // `enter` ignores any other claim.
+        let needs_suffix = self.template.layout.lists_no_tables() && !holder.ends_with(checked::SUFFIX);
+        let suffix = if needs_suffix { checked::SUFFIX } else { "" };
+        Some(format!("{}{foreign}={epoch}@{holder}{suffix}", self.template.names.lock))
     }
 
     /// Returns the SQL that moves the fence: the operator's activation, or a take as the writer role.
@@ -142,7 +152,9 @@ impl<'a> PostgresCanary<'a> {
     pub(crate) fn take_key(&self, ticket: Option<i64>, key: &str) -> String {
         let lock = escape_literal(&self.template.names.lock);
         let ticket = ticket.map_or_else(|| format!("{SCHEMA}.ticket({lock})"), |ticket| ticket.to_string());
-        format!("select {SCHEMA}.take_key({lock}, {ticket}, {})", escape_literal(key))
+        let function =
+            if self.template.layout.checks == Checks::Triggers { "take_key" } else { "take_checked" };
+        format!("select {SCHEMA}.{function}({lock}, {ticket}, {})", escape_literal(key))
     }
 
     /// The claim of the last worker that took a key.
@@ -192,6 +204,15 @@ impl<'a> PostgresCanary<'a> {
             .unwrap_or_default()
     }
 
+    /// Precedes a statement with the worker's check, if the boundary has no other. The claim is then cleared, so that
+    /// the canary's trigger takes no part.
+    pub(crate) fn checked(&self, claim: Option<&str>, statement: &str) -> String {
+        claim.filter(|_| self.template.layout.lists_no_tables()).map_or_else(
+            || statement.to_owned(),
+            |claim| format!("{}; {} {statement}", enter(claim), Self::set_claim(Some(""))),
+        )
+    }
+
     async fn read_marker(&self) -> Result<Option<String>, StoreError> {
         let sql = format!("select marker from {} where id = 1", self.template.names.object("thing"));
         let row = self.control.client.query_typed_opt(&sql, &[]).await.map_err(|error| sql_error(&error))?;
@@ -205,8 +226,9 @@ impl<'a> PostgresCanary<'a> {
         race: Race,
         marker: &str,
     ) -> Result<RaceResult, StoreError> {
-        let set = Self::set_claim(self.claim(old).as_deref());
-        let write = self.statement(WriteKind::Upsert, marker);
+        let old = self.claim(old);
+        let set = Self::set_claim(old.as_deref());
+        let write = self.checked(old.as_deref(), &self.statement(WriteKind::Upsert, marker));
         let begin = match race {
             Race::HasWritten => {
                 format!("begin isolation level read committed; {} {set} {write}", self.set_role())
@@ -317,18 +339,16 @@ impl<'a> PostgresCanary<'a> {
                 "this probe does not apply to a guard that checks deletions".to_owned(),
             ));
         }
+        let claim = self.claim(write.claim);
         if write.via == Via::HeldOpen {
-            let held = format!("execute held({})", escape_literal(write.marker));
+            let held =
+                self.checked(claim.as_deref(), &format!("execute held({})", escape_literal(write.marker)));
             let answer = self.run_as_writer(&self.held_open, "begin", &held, "commit").await?;
             self.held_open.run("deallocate all; reset fencedlock.claim").await?;
             return Ok(answer);
         }
-        let set = if write.via == Via::Own {
-            Self::set_claim(self.claim(write.claim).as_deref())
-        } else {
-            String::new()
-        };
-        let statement = self.statement(write.kind, write.marker);
+        let set = if write.via == Via::Own { Self::set_claim(claim.as_deref()) } else { String::new() };
+        let statement = self.checked(claim.as_deref(), &self.statement(write.kind, write.marker));
         self.run_as_writer(&self.writing, &format!("begin; {set}"), &statement, "commit").await
     }
 

@@ -33,7 +33,7 @@ impl PostgresCanary<'_> {
             Probe::CurrentAccepted,
             self.attempt("a write under two keys", Some(&both), &write, None).await?,
         );
-        let one_stale = format!("{both}-stale");
+        let one_stale = format!("{claim}\n{}", other.replace('@', "@stale-"));
         let description = "a write under a current and a stale claim";
         answers.add(
             Probe::StaleRefused,
@@ -60,7 +60,7 @@ impl PostgresCanary<'_> {
     }
 
     /// Runs a statement as the writer role. It must fail with the SQLSTATE `expected`, or else succeed.
-    async fn attempt(
+    pub(super) async fn attempt(
         &self,
         description: &str,
         claim: Option<&str>,
@@ -68,14 +68,15 @@ impl PostgresCanary<'_> {
         expected: Option<&str>,
     ) -> Result<Outcome, StoreError> {
         let begin = format!("begin; {}", Self::set_claim(claim));
-        let caught =
-            catch::run(self.control, &begin, &catch::block(self.writer, statement), "commit").await?;
+        let block = catch::block(self.writer, &self.checked(claim, statement));
+        let caught = catch::run(self.control, &begin, &block, "commit").await?;
         Ok(catch::outcome(description, expected, caught))
     }
 
     /// Takes one key while the owner of another has an open write. The take must not wait for it.
     async fn take_beside_open_write(&self, claim: &str, write: &str) -> Result<Outcome, StoreError> {
         let blocked = self.until_blocked().await?;
+        let write = self.checked(Some(claim), write);
         self.held_open
             .run(&format!("begin; {} {} {write}", self.set_role(), Self::set_claim(Some(claim))))
             .await?;

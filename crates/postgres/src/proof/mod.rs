@@ -4,3 +4,4 @@ pub(crate) mod canary;
 pub(crate) mod key_probes;
 pub(crate) mod probes;
 pub(crate) mod takes;
+pub(crate) mod transaction_probes;

@@ -4,7 +4,8 @@ select 0 as ordinal, o.type as kind, o.identity as name, coalesce(p.proowner, c.
   coalesce(starts_with(p.proname::text, 'lock:') and not p.prosecdef or o.identity in (
     'fencedlock.floor(pg_catalog.text)', 'fencedlock.take(pg_catalog.text,bigint,bigint,pg_catalog.text)',
     'fencedlock.function_of(pg_catalog.text,pg_catalog.text)', 'fencedlock.ticket(pg_catalog.text)',
-    'fencedlock.take_key(pg_catalog.text,bigint,pg_catalog.text)', 'fencedlock.extend_key(pg_catalog.text,pg_catalog.text)'), false) as is_shared,
+    'fencedlock.take_key(pg_catalog.text,bigint,pg_catalog.text)', 'fencedlock.extend_key(pg_catalog.text,pg_catalog.text)',
+    'fencedlock.take_checked(pg_catalog.text,bigint,pg_catalog.text)', 'fencedlock.enter(pg_catalog.text)'), false) as is_shared,
   exists (select from pg_attribute where attrelid = c.oid and attname = 'only_row') as is_fence
 from schema s
 join pg_depend d on d.refclassid = 'pg_namespace'::regclass and d.refobjid = s.oid and d.deptype = 'n'

@@ -8,6 +8,7 @@
 
 -- The triggers, also on every partition and child.
 @attach@;
+@marker@
 
 @switch_fences@;
 

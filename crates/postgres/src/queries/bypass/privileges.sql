@@ -39,6 +39,8 @@ cross join lateral aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a
 where n.nspname = $2 and p.proname = any($4::text[]::name[]) and a.grantee <> p.proowner
   -- Every writer calls the trigger's condition. A trigger function cannot be called, and changes no fence.
   and p.prorettype not in ('boolean'::regtype, 'trigger'::regtype)
+  -- Every role may call these. They change no fence themselves.
+  and p.proname !~ '^(lock:.*:)?(enter|take_checked)$'
 union all
 select a.grantee, 'trigger', c.oid::regclass::text, 'has TRIGGER on ' || c.oid::regclass || ', and so could bypass the guard'
 from pg_class c cross join lateral aclexplode(c.relacl) a
