@@ -18,4 +18,5 @@ LANGUAGE = Language(
     in_5c6c9cb=("jdbc", "jdbc-mariadb", "jdbc-mysql"),
     with_copy=("jdbc",),
     locks=("redis", "row", "shedlock"),
+    can_attach=True,
 )

@@ -56,6 +56,7 @@ public class Worker {
     static final Duration LEASE = Duration.ofMinutes(10);
     /** The logging framework would drop the level of a logger that nothing refers to. */
     private static final Logger LIBRARY_LOG = Logger.getLogger("dev.fencedlock");
+    private static volatile Worker lastOpened;
 
     /** Started on first use. */
     static final class Redis {
@@ -173,7 +174,12 @@ public class Worker {
             case "open":
                 url = url(words);
                 open(url, Integer.parseInt(words[4]), Arrays.asList(words).subList(6, words.length));
+                lastOpened = this;
                 return url.startsWith("jdbc:h2") ? execute("create table items (run varchar(64), note varchar(64))") : null;
+            case "attach":
+                dataSource = lastOpened.dataSource;
+                fences = lastOpened.fences;
+                return null;
             case "case":
                 Cases.run(words[6], words[7], url(words), words[4]);
                 return null;
