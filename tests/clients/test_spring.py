@@ -83,7 +83,7 @@ def test_the_other_ways_to_wait(start: Callable[..., Session], run: Run, lock: s
     assert_fenced(start(), run, lock)
 
 
-@pytest.mark.parametrize(("lock", "profile"), [("shedlock", "default"), ("redis", "default"), ("registry", "default"), ("unlock", "default"), ("unlock", "wrapped")])
+@pytest.mark.parametrize(("lock", "profile"), [*((lock, "default") for lock in ["shedlock", "redis", "registry", "unlock"]), ("unlock", "wrapped")])
 def test_a_transaction_around_the_hold_keeps_its_claim(start: Callable[..., Session], run: Run, lock: str, profile: str) -> None:
     """JPA may send nothing until the commit. `unlock` is held with the bean Fences, and `wrapped` borrows no connection before that."""
     worker = start(f"spring.profiles.active: {profile}")
