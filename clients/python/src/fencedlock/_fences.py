@@ -53,7 +53,7 @@ class Fences:
         result: T = finish(self._run(name, _text(key), using, work, require_check, is_async=False))
         return result
 
-    async def arun(self, name: str, key: Key, using: Callable[[Callable[..., Any]], object], work: Callable[..., object], *, require_check: bool = False) -> Any:  # noqa: ANN401
+    async def arun(self, name: str, key: Key, using: Callable[..., object], work: Callable[..., object], *, require_check: bool = False) -> Any:  # noqa: ANN401
         """`run` for a lock that awaits its callback."""
         return await self._run(name, _text(key), using, work, require_check, is_async=True)
 

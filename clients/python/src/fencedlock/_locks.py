@@ -124,7 +124,7 @@ async def acquire(name: str, lock: Any, is_async: bool) -> Acquisition:  # noqa:
     if callable(release := getattr(result, "release", result)):
         return _Releasable(result, release)
     if result:
-        raise TypeError(f"the lock's function returned {type(result).__name__}, which cannot be released: return a function that unlocks, or None if it is busy")
+        raise TypeError(f"the lock's function returned {type(result).__name__}, which cannot be released: return an unlock function, or None if it is busy")
     raise not_acquired(name)
 
 

@@ -26,7 +26,7 @@ import psycopg
 import psycopg2.extras
 import pymysql
 import sqlalchemy
-from guarded import ADDRESS, LOCK, MYSQL_LOGIN, URL, Guarded
+from guarded import ADDRESS, MYSQL_LOGIN, URL, Guarded
 from psycopg_pool import ConnectionPool
 from sqlalchemy.orm import Session
 
