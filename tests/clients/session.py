@@ -152,7 +152,8 @@ class Run:
             try:
                 yield
             finally:
-                admin.execute(";".join(f"drop function if exists fencedlock.{name}; alter function fencedlock.hidden_{name} rename to {name}" for name in routines))
+                for name in routines:
+                    admin.execute(f"drop function if exists fencedlock.{name}; alter function fencedlock.hidden_{name} rename to {name}")
 
     @contextmanager
     def failing_enter(self, text: str) -> Iterator[None]:

@@ -71,10 +71,10 @@ def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Sessio
     done = threading.Event()
 
     def repeat(work: Callable[[Session, int], None], session: Session, number: int) -> int:
-        for rounds in itertools.count(1):
+        rounds = 0
+        while not (rounds and done.is_set()):
             work(session, number)
-            if done.is_set():
-                break
+            rounds += 1
         return rounds
 
     bystanders = [(work, attach(), number) for number, work in enumerate([own, own, request, request])]
