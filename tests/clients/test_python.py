@@ -11,7 +11,7 @@ import pytest
 import servers
 from languages.python import drivers
 from libraries import Libraries
-from servers import MySql, Postgres
+from servers import Postgres
 
 pytestmark = pytest.mark.unreleased
 
@@ -28,7 +28,14 @@ def test_program(program: str, libraries: Libraries, postgres: Postgres) -> None
 
 
 @pytest.mark.on_mysql
-@pytest.mark.usefixtures("database")
-@pytest.mark.parametrize("program", ["lock_forms", "late_writes", "explicit_check", "no_harm"])
-def test_program_with_a_guard(program: str, libraries: Libraries, postgres: Postgres, mysql: MySql, redis_ports: list[int]) -> None:
-    run_program(program, libraries, DATABASE_PORT=postgres.port, DATABASE="scenarios", MYSQL_PORT=mysql.port, REDIS_PORT=redis_ports[0])
+@pytest.mark.parametrize(
+    ("program", "guard"),
+    [
+        *((program, "triggers") for program in ["lock_forms", "late_writes", "explicit_check", "no_harm"]),
+        *((program, "checked") for program in ["late_writes", "explicit_check", "checked_transactions"]),
+    ],
+)
+def test_program_with_a_guard(program: str, guard: str, request: pytest.FixtureRequest, libraries: Libraries, redis_ports: list[int]) -> None:
+    prefix = "checked_" if guard == "checked" else ""
+    database, mysql = request.getfixturevalue(f"{prefix}database").info, request.getfixturevalue(f"{prefix}mysql")
+    run_program(program, libraries, DATABASE_PORT=database.port, DATABASE=database.dbname, MYSQL_PORT=mysql.port, REDIS_PORT=redis_ports[0])

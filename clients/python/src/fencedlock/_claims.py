@@ -72,16 +72,20 @@ def active() -> list[Scope]:
     return kept
 
 
-def current() -> str:
-    """One claim per line. A hold with fencing off has none."""
-    return "\n".join(filter(None, dict.fromkeys([_PROCESS_CLAIM, *(scope.claim for scope in active())])))
+def current(*others: Scope) -> str:
+    """One claim per line, including those of `others`. A hold with fencing off has none."""
+    return union(_PROCESS_CLAIM, *(scope.claim for scope in (*active(), *others)))
 
 
 def carry(*others: Scope) -> str:
-    """The claims for a statement: the current ones, and those of `others`."""
+    """Like `current`, and records that a statement has the claims."""
     for scope in (*active(), *others):
         scope.has_statement = True
-    return union(current(), *(scope.claim for scope in others))
+    return current(*others)
+
+
+def includes(claims: str, others: str) -> bool:
+    return union(claims, others) == union(claims)
 
 
 def still_held(claims: str) -> str:

@@ -20,6 +20,10 @@ Query = Callable[[str, Sequence[object]], Any]
 Key = str | int | uuid.UUID
 
 
+class _NoGuard(FencingError):
+    """The database lacks the guard's routine."""
+
+
 class Fences:
     """The fences of one database. The function `fences` of each database integration returns one."""
 
@@ -67,7 +71,7 @@ class Fences:
         except Exception as error:
             if _sql.sqlstate(error) in _sql.NO_GUARD:
                 problem = f"this database has no guard for {parameters[0]}: apply its WriteBoundary, and wait for GuardInstalled"
-                raise FencingError(f"{problem}. {_setting.HINT}") from error
+                raise _NoGuard(f"{problem}. {_setting.HINT}") from error
             raise
 
     async def _try_take(self, statement: str, *parameters: object) -> str | None:
@@ -94,7 +98,13 @@ class Fences:
         return None if await self._skips_fence(name) else int(await self._query(_sql.TICKET, name))
 
     async def _claim(self, name: str, key: str, ticket: int | None) -> str:
-        claim = "" if ticket is None else await self._try_take(_sql.TAKE_KEY, name, ticket, key)
+        if ticket is None:
+            return ""
+        try:
+            claim = await self._try_take(_sql.TAKE_CHECKED, name, ticket, key)
+        except _NoGuard:
+            # A guard from before checked transactions.
+            claim = await self._try_take(_sql.TAKE_KEY, name, ticket, key)
         if claim is None:
             raise Overtaken(f"another worker has taken the key of {name}, so the lock is acquired again")
         return claim

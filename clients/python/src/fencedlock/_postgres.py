@@ -1,69 +1,116 @@
 """What the drivers for PostgreSQL have in common."""
 
 import functools
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from . import _claims, _losses, _sql, _transactions
+from . import _claims, _losses, _sql, _transactions, _unfenced
 
-# What each connection's last statement in a hold has left in its transaction. Only the server knows whether that transaction has ended.
-_last_claims: WeakKeyDictionary[Any, str] = WeakKeyDictionary()
+# Runs a statement with parameters in the transaction of the application's. If `_sql.has_value`, it returns that value.
+Send = Callable[..., Awaitable[Any]]
+
+
+@dataclass
+class _Record:
+    """What a connection's last statement in a hold has left in its transaction. Only the server knows whether that transaction has ended."""
+
+    claims: str = ""
+    # The checked claims that a transaction has entered, and the time at which it began. A rollback to a savepoint makes the server forget them.
+    entered: str = ""
+    began_at: str = ""
+    # True if the database has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
+    has_guard: bool = False
+    unguarded_for: str = ""
+
+
+_records: WeakKeyDictionary[Any, _Record] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
 class Plan:
     """What to run around a statement, in the same transaction.
 
-    The statement carries the claims of its own holds, and of the transaction's holds that have not ended, whichever context sends it.
+    The statement carries the claims of its own holds, those of the transaction's holds that have not ended, and all of the transaction's checked claims.
     Afterwards the transaction has all claims that it has used, for deferred triggers and a late flush.
     """
 
-    connection: Any
+    record: _Record
+    # Empty outside a hold.
     claims: str
+    begun_in: tuple[_claims.Scope, ...] = ()
     # The query for the transaction's claims, if it may have those of another hold.
     read: str | None = None
-    # True for a statement such as SAVEPOINT. It gets all claims, so that a rollback to it loses none.
+    # True for a statement such as SAVEPOINT. It gets all claims, so that a rollback to it loses none. It writes nothing, and `enter` would take the snapshot.
     is_setting: bool = False
 
-    @property
-    def must_define(self) -> bool:
-        """True if DEFINE_CLAIM must precede `read`."""
-        return self.read == _sql.SHOW_CLAIM
+    async def before(self, send: Send) -> str | None:
+        """Sends the claims, and returns the statement to run after the application's. They are repeated, because a rollback to a savepoint undoes them."""
+        earlier = await self._earlier_claims(send)
+        own = _claims.union(self.claims, _claims.still_held(earlier), _sql.checked(earlier)) if self.claims else earlier
+        claims = self.record.claims = _claims.union(own, earlier)
+        if self.is_setting or not _sql.checked(own):
+            if not self.claims:
+                return None
+            await send(_sql.set_claim(claims if self.is_setting else own))
+        elif await self._has_guard(send, own):
+            self.record.began_at = await send(_sql.ENTER, own)
+            self.record.entered = _sql.checked(own)
+        else:
+            await send(_sql.set_claim(claims))
+            return None
+        _claims.carry(*self.begun_in)
+        return None if self.is_setting or claims == own else _sql.set_claim(claims)
 
-    def around(self, earlier: str) -> tuple[str, str | None]:
-        """What to run before and after the statement. `earlier` is what was read, or empty.
+    async def _earlier_claims(self, send: Send) -> str:
+        if not self.read:
+            return ""
+        if self.read == _sql.SHOW_CLAIM:
+            await send(_sql.DEFINE_CLAIM)
+            return str(await send(self.read))
+        began_at, _, claims = (await send(self.read)).partition(" ")
+        if began_at != self.record.began_at:
+            self.record.entered = ""
+        return _claims.union(claims, self.record.entered)
 
-        The claim is repeated each time, because a rollback to a savepoint can undo it.
-        """
-        own = _claims.union(self.claims, _claims.still_held(earlier))
-        claims = _last_claims[self.connection] = _claims.union(own, earlier)
-        if self.is_setting or claims == own:
-            return _sql.set_claim(claims), None
-        return _sql.set_claim(own), _sql.set_claim(claims)
+    async def _has_guard(self, send: Send, claims: str) -> bool:
+        record = self.record
+        if not record.has_guard and record.unguarded_for != claims:
+            record.has_guard = await send(_sql.HAS_ENTER)
+            if not record.has_guard:
+                record.unguarded_for = claims
+                _unfenced.warn_of_missing_guard()
+        return record.has_guard
 
 
 def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
     """Runs before each statement. Returns None if that is to be sent unchanged."""
     _losses.refuse_write(statement)
     _transactions.use(connection, is_in_transaction)
-    begun_in = _transactions.begun_in(connection)
-    if not (_claims.current() or begun_in) or not _sql.needs_claim(text := statement()):
+    begun_in = tuple(_transactions.begun_in(connection))
+    record = _records.get(connection)
+    if record and (record.claims or record.entered) and not is_in_transaction(connection):
+        record.claims = record.entered = ""
+    if not (claims := _claims.current(*begun_in)):
+        # Triggers find the transaction's claims themselves.
+        if record and (record.entered or _sql.checked(record.claims)) and _sql.begins_with_query(statement()):
+            return Plan(record, "", read=_sql.READ_TRANSACTION)
         return None
-    claims = _claims.carry(*begun_in)
-    if _last_claims.get(connection, claims) == claims or not is_in_transaction(connection):
-        return Plan(connection, claims)
-    # READ_CLAIM takes a snapshot, which SET TRANSACTION and LOCK must precede.
+    if not _sql.needs_claim(text := statement(), claims):
+        return None
+    record = record or _records.setdefault(connection, _Record())
     rest = _sql.after_setting(text)
-    return Plan(connection, claims, _sql.READ_CLAIM if rest is None else _sql.SHOW_CLAIM, is_setting=rest == "")
+    # READ_TRANSACTION takes a snapshot, which SET TRANSACTION and LOCK must precede. So does `enter`, which the statements after them need.
+    read = _sql.READ_TRANSACTION if rest is None or (rest and _sql.checked(claims)) else _sql.SHOW_CLAIM
+    return Plan(record, claims, begun_in, None if _claims.includes(claims, f"{record.claims}\n{record.entered}") else read, is_setting=rest == "")
 
 
 def after_begin(connection: Any) -> str | None:  # noqa: ANN401
     """For a driver that shows its BEGIN: the statement that gives the new transaction the current claims."""
     if not (claims := _claims.carry()):
         return None
-    _last_claims[connection] = claims
+    _records.setdefault(connection, _Record()).claims = claims
     return _sql.set_claim(claims)
 
 

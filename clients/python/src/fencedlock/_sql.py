@@ -7,11 +7,16 @@ from contextlib import contextmanager
 from ._errors import FencingError, LostOwnership, StaleSnapshot
 
 READ_COMMITTED = "set transaction isolation level read committed"
-READ_CLAIM = "select coalesce(current_setting('fencedlock.claim', true), '')"
-# Unlike READ_CLAIM, these take no snapshot. SHOW fails on a server connection that has never had the setting, so DEFINE_CLAIM must precede it.
+# The time at which a transaction began tells it from the connection's others, also after a rollback to a savepoint.
+READ_TRANSACTION = "select extract(epoch from now()) || ' ' || coalesce(current_setting('fencedlock.claim', true), '')"
+ENTER = "select extract(epoch from now())::text from fencedlock.enter(%s)"
+HAS_ENTER = """select exists (select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace
+ where n.nspname = 'fencedlock' and p.proname in ('enter', 'take_checked'))"""
+# Unlike READ_TRANSACTION, these take no snapshot. SHOW fails on a server connection that has never had the setting, so DEFINE_CLAIM must precede it.
 DEFINE_CLAIM = "savepoint fencedlock; set local fencedlock.claim = ''; rollback to fencedlock; release fencedlock"
 SHOW_CLAIM = "show fencedlock.claim"
 TICKET = "select fencedlock.ticket(%s)"
+TAKE_CHECKED = "select fencedlock.take_checked(%s, %s, %s)"
 TAKE_KEY = "select fencedlock.take_key(%s, %s, %s)"
 EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
 FLOOR = "select fencedlock.floor(%s)"
@@ -35,10 +40,16 @@ NO_GUARD = ("3F000", "42883")
 MYSQL_CLEAR_CLAIM = "set @fencedlock_claim = null"
 MYSQL_CALLS = {
     TICKET: "call fencedlock.ticket(%s)",
+    TAKE_CHECKED: "call fencedlock.take_checked(%s, %s, %s)",
     TAKE_KEY: "call fencedlock.take_key(%s, %s, %s)",
     EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
 }
-# On MySQL, the fence may be skipped if either is true. The first needs SELECT on the guard's tables.
+MYSQL_ENTER = "call fencedlock.enter({})"
+MYSQL_MAY_TAKE = "select count(*) > 0 from information_schema.routines where routine_schema = 'fencedlock' and routine_name = 'take_checked'"
+MYSQL_ISOLATION = "select /*M! @@session.tx_isolation */ /*!80000 @@session.transaction_isolation */"
+# An enforcing guard with checked transactions refuses this claim of its lock, and does not count that.
+MYSQL_NOBODY = "{}=0@0-0000000000000000-checked"
+# Otherwise the fence may be skipped on MySQL if either is true. The first needs SELECT on the guard's tables.
 MYSQL_HAS_NO_CLOSED_GUARD = """select count(*) = 0 from fencedlock.guards g left join fencedlock.openings o on o.guard = g.id
  where g.lock_name = cast(%s as binary) and not g.is_removed and o.guard is null"""
 # The second looks for enforcing triggers. The user must be able to see them, or else the guards' functions, which have a parameter only in mode Observe.
@@ -56,10 +67,13 @@ MYSQL_SEES_NO_ENFORCING_GUARD = """select not exists (
   or (select count(*) > 0 and count(*) = 2 * count(parameter_name) from information_schema.parameters
        where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))"""
 # A user without privileges on a missing procedure gets 1370.
-_MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1049, 1305, 1370), NO_GUARD[0])}
+_MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1044, 1049, 1305, 1370), NO_GUARD[0])}
 _MYSQL_FENCES = re.compile(r"'(key_)?fences'")
 # Only the message tells this refusal from the others with NOT_OWNER.
 _STALE_SNAPSHOT = "snapshot is older"
+
+# The holder of a Lease may end with the suffix too, so the whole format of a key's claim must match.
+_CHECKED_CLAIM = re.compile(r"[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked")
 
 _BLANK = r"(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*+"
 _TRANSACTION_CONTROL = re.compile(
@@ -68,6 +82,8 @@ _TRANSACTION_CONTROL = re.compile(
 )
 _MAINTENANCE = re.compile(rf"{_BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*", re.IGNORECASE)
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(set|lock|savepoint|release|show)\b[^;]*;?\s*(?P<rest>.*)", re.IGNORECASE | re.DOTALL)
+_CONTROL_OR_SETTING = re.compile(r"\s*(begin|start|commit|end|abort|rollback|prepare\s+transaction|set|reset|lock|savepoint|release|show)\b", re.IGNORECASE)
+_END_IN_THE_MIDDLE = re.compile(r"(^|;)\s*(end|prepare\s+transaction)\b[^;]*;\s*\S", re.IGNORECASE)
 _WRITE = re.compile(r"(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s", re.IGNORECASE)
 
 _NOT_IN_NAME = r"(?<![0-9A-Za-z_$\x80-\U0010ffff])"
@@ -82,10 +98,24 @@ _QUOTE_REST = {
 _COMMENT_MARK = re.compile(r"/\*|\*/")
 
 
+def has_value(statement: str) -> bool:
+    """For the statements that precede the application's."""
+    return statement in (READ_TRANSACTION, ENTER, HAS_ENTER, SHOW_CLAIM)
+
+
+def checked(claims: str) -> str:
+    """The claims that need `enter`, because their guard may have no triggers."""
+    return "\n".join(filter(_CHECKED_CLAIM.fullmatch, claims.split("\n"))) if "-checked" in claims else ""
+
+
+def literal(claims: str) -> str:
+    escaped = re.sub(r"[^A-Za-z0-9_./=@-]", lambda match: f"\\U{ord(match[0]):08x}", claims)
+    return f"E'{escaped}'"
+
+
 def set_claim(claims: str) -> str:
     """Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters."""
-    escaped = re.sub(r"[^A-Za-z0-9_./=@-]", lambda match: f"\\U{ord(match[0]):08x}", claims)
-    return f"set local fencedlock.claim = E'{escaped}'"
+    return f"set local fencedlock.claim = {literal(claims)}"
 
 
 def mysql_literal(claims: str) -> str:
@@ -117,10 +147,11 @@ def _code(sql: str) -> str:
     return "".join(parts) + sql[position:]
 
 
-def needs_claim(statement: str) -> bool:
+def needs_claim(statement: str, claims: str) -> bool:
     """False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim."""
     code = _code(statement)
-    if _TRANSACTION_CONTROL.search(code):
+    # END also closes a function's body, so it is rejected only where no trigger can refuse what follows.
+    if _TRANSACTION_CONTROL.search(code) or (checked(claims) and _END_IN_THE_MIDDLE.search(code)):
         raise FencingError("BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
     return not _MAINTENANCE.fullmatch(code)
 
@@ -129,6 +160,11 @@ def after_setting(statement: str) -> str | None:
     """None, unless the text begins with a statement such as SET or LOCK, which may have to precede every query. Then the statements after that one."""
     match = _WITHOUT_SNAPSHOT.match(_code(statement))
     return match["rest"] if match else None
+
+
+def begins_with_query(statement: str) -> bool:
+    """False if the text begins with a statement that a query before it could break."""
+    return not _CONTROL_OR_SETTING.match(_code(statement))
 
 
 def is_write(statement: str) -> bool:
@@ -161,9 +197,15 @@ def is_outside_transaction(error: BaseException) -> bool:
 
 def lost_ownership(refusal: BaseException, context: str = "") -> LostOwnership:
     """The library's error for a guard's refusal. `context` precedes the guard's message."""
+    if isinstance(refusal, LostOwnership):
+        return type(refusal)(f"{context}{refusal}")
     if _STALE_SNAPSHOT in str(refusal):
-        return StaleSnapshot(f"the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {context}{refusal}")
+        return stale_snapshot(f"{context}{refusal}")
     return LostOwnership(f"{context}{refusal}")
+
+
+def stale_snapshot(detail: str) -> StaleSnapshot:
+    return StaleSnapshot(f"the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: {detail}")
 
 
 def raise_if_refused(error: BaseException | None) -> None:

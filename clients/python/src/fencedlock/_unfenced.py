@@ -1,10 +1,15 @@
 """Databases and drivers that cannot be fenced. They fail only under a lock, so that the rest of the application works."""
 
+import logging
+import threading
 from collections.abc import Sequence
 
 from . import _claims, _losses, _setting, _sql
 from ._errors import FencingError
 from ._fences import Query
+
+# The first warning acquires it, and nothing releases it.
+_has_warned = threading.Lock()
 
 
 def other_database(name: str) -> Query:
@@ -25,6 +30,12 @@ def other_driver(problem: str) -> Query:
         raise FencingError(problem)
 
     return query
+
+
+def warn_of_missing_guard() -> None:
+    """A hold's statements may go to several databases, of which only its own must have a guard."""
+    if _has_warned.acquire(blocking=False):
+        logging.getLogger("fencedlock").warning("fencedlock: a hold has used a database in which its user finds no guard. Its writes there are not fenced.")
 
 
 def check(statement: str, problem: str | None) -> None:

@@ -8,6 +8,8 @@
 # ruff: noqa: ANN401
 
 import asyncio
+import dataclasses
+import functools
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
@@ -33,38 +35,48 @@ def _is_in_transaction(connection: Any) -> bool:
     return not connection.is_closed() and connection.is_in_transaction()
 
 
+async def _send(connection: Any, statement: str, *parameters: str) -> Any:
+    if _sql.has_value(statement):
+        return await asyncpg.Connection.fetchval(connection, statement.replace("%s", "$1"), *parameters)
+    return await asyncpg.Connection.execute(connection, statement)
+
+
 @asynccontextmanager
 async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
-    send = asyncpg.Connection.execute
     with _sql.refusals():
         plan = _postgres.plan(connection, lambda: query, _is_in_transaction)
         if not plan:
             yield
             return
-        before, after = _sql.set_claim(plan.claims), None
-        # A failed transaction accepts only a rollback, and one whose COMMIT was cancelled may have ended.
-        with suppress(asyncpg.InFailedSQLTransactionError, asyncpg.NoActiveSQLTransactionError):
-            if plan.must_define:
-                await send(connection, _sql.DEFINE_CLAIM)
-            before, after = plan.around(await asyncpg.Connection.fetchval(connection, plan.read) if plan.read else "")
-            if connection.is_in_transaction():
-                await send(connection, before)
-        # Asked again: the driver learns the outcome of a cancelled COMMIT only with its next query.
+        after = None
         if connection.is_in_transaction():
+            # A failed transaction accepts only a rollback, and one whose COMMIT was cancelled may have ended.
+            with suppress(asyncpg.InFailedSQLTransactionError, asyncpg.NoActiveSQLTransactionError):
+                after = await plan.before(functools.partial(_send, connection))
+        # Asked again: the driver learns the outcome of a cancelled COMMIT only with its next query.
+        if connection.is_in_transaction() or not plan.claims:
             try:
                 yield
             finally:
                 if after and _is_in_transaction(connection):
                     with suppress(asyncpg.InFailedSQLTransactionError):
-                        await send(connection, after)
+                        await _send(connection, after)
         else:
             try:
-                await send(connection, f"begin; {before}")
+                await dataclasses.replace(plan, read=None).before(functools.partial(_begin_and_send, connection))
                 yield
             except BaseException:
                 await _roll_back(connection)
                 raise
-            await send(connection, "commit")
+            await _send(connection, "commit")
+
+
+async def _begin_and_send(connection: Any, statement: str, *parameters: str) -> Any:
+    """The result of `enter` is not needed here, so it can travel with BEGIN."""
+    if statement == _sql.HAS_ENTER:
+        return await _send(connection, statement)
+    await _send(connection, f"begin; {statement % tuple(map(_sql.literal, parameters))}")
+    return ""
 
 
 async def _roll_back(connection: Any) -> None:
@@ -154,9 +166,9 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
             await super().reset(**kwargs)
 
     async def prepare(self, query: str, **kwargs: Any) -> Any:
-        if _claims.current():
+        if claims := _claims.current():
             # Rejects transaction control before the server rejects the text for a less helpful reason.
-            _sql.needs_claim(query)
+            _sql.needs_claim(query, claims)
         statement = await super().prepare(query, **kwargs)
         statement.__class__ = _PreparedStatement
         return statement

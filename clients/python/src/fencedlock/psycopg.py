@@ -8,6 +8,7 @@
 # ruff: noqa: ANN401
 
 import asyncio
+import functools
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, aclosing, asynccontextmanager, contextmanager, nullcontext
@@ -20,6 +21,7 @@ from psycopg.rows import Row, tuple_row
 from psycopg.sql import Composable
 
 from . import _postgres, _psycopg_pool, _sql
+from ._coroutines import finish, resolve
 from ._errors import FencingError
 from ._fences import Fences, Query
 from ._setting import Fencing
@@ -55,16 +57,20 @@ def _autocommits(connection: _AnyConnection) -> bool:
     return connection.autocommit and connection.info.transaction_status != TransactionStatus.INTRANS
 
 
-@contextmanager
-def _defining(connection: _AnyConnection) -> Iterator[list[bytes]]:
-    """The statements of DEFINE_CLAIM. A pipeline accepts only one at a time."""
+async def _send(connection: _AnyConnection, statement: str, *parameters: str) -> object:
+    cursor: Any = (psycopg.Cursor if isinstance(connection, psycopg.Connection) else psycopg.AsyncCursor)(connection, row_factory=tuple_row)  # type: ignore[arg-type]
+    if statement != _sql.DEFINE_CLAIM:
+        await resolve(cursor.execute(statement, parameters or None, prepare=False))
+        return (await resolve(cursor.fetchall()))[0][0] if _sql.has_value(statement) else None
     # Otherwise the driver follows the rollback with DEALLOCATE ALL, which takes a snapshot.
     threshold, connection.prepare_threshold = connection.prepare_threshold, None
     try:
-        text = _sql.DEFINE_CLAIM.encode()
-        yield text.split(b";") if connection.pgconn.pipeline_status else [text]
+        # A pipeline accepts only one statement at a time.
+        for part in statement.split(";") if connection.pgconn.pipeline_status else [statement]:
+            await resolve(cursor.execute(part, prepare=False))
     finally:
         connection.prepare_threshold = threshold
+    return None
 
 
 class Cursor(psycopg.Cursor[Row]):
@@ -79,18 +85,12 @@ class Cursor(psycopg.Cursor[Row]):
                 yield
                 return
             with connection.transaction() if _autocommits(connection) else nullcontext():
-                own = psycopg.Cursor(connection, row_factory=tuple_row)
-                if plan.must_define:
-                    with _defining(connection) as statements:
-                        for statement in statements:
-                            own.execute(statement, prepare=False)
-                before, after = plan.around(own.execute(plan.read.encode(), prepare=False).fetchall()[0][0] if plan.read else "")
-                own.execute(before.encode(), prepare=False)
+                after = finish(plan.before(functools.partial(_send, connection)))
                 try:
                     yield
                 finally:
                     if after and _is_in_transaction(connection) and not _has_failed(connection):
-                        own.execute(after.encode(), prepare=False)
+                        finish(_send(connection, after))
 
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
         with self._claimed(query):
@@ -123,18 +123,12 @@ class AsyncCursor(psycopg.AsyncCursor[Row]):
                     yield
                     return
                 async with connection.transaction() if _autocommits(connection) else nullcontext():
-                    own = psycopg.AsyncCursor(connection, row_factory=tuple_row)
-                    if plan.must_define:
-                        with _defining(connection) as statements:
-                            for statement in statements:
-                                await own.execute(statement, prepare=False)
-                    before, after = plan.around((await (await own.execute(plan.read.encode(), prepare=False)).fetchall())[0][0] if plan.read else "")
-                    await own.execute(before.encode(), prepare=False)
+                    after = await plan.before(functools.partial(_send, connection))
                     try:
                         yield
                     finally:
                         if after and _is_in_transaction(connection) and not _has_failed(connection):
-                            await own.execute(after.encode(), prepare=False)
+                            await _send(connection, after)
 
     async def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
         async with self._claimed(query):

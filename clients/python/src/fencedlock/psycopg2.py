@@ -20,6 +20,7 @@ from psycopg2 import extensions
 from psycopg2.sql import Composable
 
 from . import _claims, _postgres, _sql
+from ._coroutines import finish
 from ._errors import FencingError
 from ._fences import Fences, Query
 from ._setting import Fencing
@@ -30,9 +31,9 @@ __all__ = ["Connection", "fences", "install"]
 _thread_locks: WeakKeyDictionary[Any, AbstractContextManager[Any]] = WeakKeyDictionary()
 
 
-def _send(connection: Any, statement: str) -> Any:
+def _send(connection: Any, statement: str, *parameters: str) -> Any:
     with extensions.cursor(connection) as cursor:
-        cursor.execute(statement)
+        cursor.execute(statement, parameters or None)
         return cursor.fetchone()[0] if cursor.description else None
 
 
@@ -57,14 +58,11 @@ def _claimed(connection: Any, query: object) -> Iterator[None]:
         if not plan or status == extensions.TRANSACTION_STATUS_INERROR:
             yield
             return
-        if plan.must_define:
-            _send(connection, _sql.DEFINE_CLAIM)
-        before, after = plan.around(_send(connection, plan.read) if plan.read else "")
         if connection.autocommit and status == extensions.TRANSACTION_STATUS_IDLE:
-            with _transaction(connection, before):
+            with _transaction(connection, plan):
                 yield
         else:
-            _send(connection, before)
+            after = _prepare(connection, plan)
             try:
                 yield
             finally:
@@ -72,8 +70,19 @@ def _claimed(connection: Any, query: object) -> Iterator[None]:
                     _send(connection, after)
 
 
+def _prepare(connection: Any, plan: _postgres.Plan, begin: str = "") -> str | None:
+    """`begin` travels with the first statement."""
+
+    async def send(statement: str, *parameters: str) -> Any:
+        nonlocal begin
+        statement, begin = begin + statement, ""
+        return _send(connection, statement, *parameters)
+
+    return finish(plan.before(send))
+
+
 @contextmanager
-def _transaction(connection: Any, first: str) -> Iterator[None]:
+def _transaction(connection: Any, plan: _postgres.Plan) -> Iterator[None]:
     """A transaction in autocommit mode. Inside `with connection`, the driver begins one even then, and it is left to the driver."""
 
     def end(statement: str) -> None:
@@ -81,7 +90,7 @@ def _transaction(connection: Any, first: str) -> Iterator[None]:
             _send(connection, statement)
 
     try:
-        _send(connection, f"begin; {first}")
+        _prepare(connection, plan, "begin; ")
         yield
     except BaseException:
         # It fails only with the connection, which rolls back too.

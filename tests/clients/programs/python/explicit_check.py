@@ -8,7 +8,7 @@ import fencedlock.psycopg
 import pg8000.dbapi
 from fencedlock import FencingError, LostOwnership
 from fencedlock.testing import lose_ownership
-from guarded import DATABASE, LOCK, PORT, URL, Guarded, on_another_thread
+from guarded import DATABASE, IS_CHECKED, LOCK, PORT, URL, Guarded, on_another_thread
 
 
 class Check(Guarded):
@@ -60,9 +60,14 @@ class CheckOnMySql(Check):
             self.database.commit()
         self.assertEqual(self.query(f"select 1 from unguarded where run = '{self.key}'"), [])
 
-    def test_triggers_need_the_work(self) -> None:
-        with self.assertRaisesRegex(FencingError, "second argument"), self.hold() as hold:
+    def test_only_triggers_need_the_work(self) -> None:
+        with self.assertRaisesRegex(FencingError, "not from the owner" if IS_CHECKED else "second argument"), self.hold() as hold:
             hold.check(self.execute)
+            self.execute(self.insert("owner"))
+            self.database.commit()
+            self.take()
+            hold.check(self.execute)
+        self.assertEqual(self.rows(), [("owner", "")] if IS_CHECKED else [])
 
 
 class WithoutWork(Guarded, unittest.IsolatedAsyncioTestCase):

@@ -21,7 +21,8 @@ ADDRESS = f"shop:shop@127.0.0.1:{PORT}/{DATABASE}"
 URL = f"postgresql://{ADDRESS}?sslmode=disable"
 MYSQL_ADDRESS = f"shop@127.0.0.1:{MYSQL_PORT}/shop"
 MYSQL_LOGIN = {"host": "127.0.0.1", "port": MYSQL_PORT, "user": "shop", "database": "shop"}
-TAKE = "fencedlock.take_key"
+IS_CHECKED = DATABASE == "checked"
+TAKE = "fencedlock.take_checked"
 
 
 def on_another_thread(function: Callable[[], T]) -> T:

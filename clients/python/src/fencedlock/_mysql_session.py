@@ -1,0 +1,367 @@
+"""The hooks on a connection of mysqlclient or PyMySQL."""
+
+# The two drivers have no common type, and the hooks pass their arguments on unchanged.
+# ruff: noqa: ANN401
+
+import functools
+import re
+import weakref
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from . import _claims, _losses, _mysql_results, _mysql_sql, _sql, _transactions, _unfenced
+from ._errors import FencingError, LostOwnership
+from ._mysql_sql import Kind
+
+T = TypeVar("T")
+
+_IN_TRANSACTION = 1568
+_NOT_SETTABLE_IN_TRANSACTION = 1766
+_NO_SUCH_SAVEPOINT = 1305
+_TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
+_CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
+_PLAIN_BEGIN = re.compile(r"\s*(begin(\s+work)?|start\s+transaction)[\s;]*", re.IGNORECASE)
+_WITHOUT_SNAPSHOT = re.compile(r"\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*", re.IGNORECASE)
+# A claim is fresh if the session has no snapshot that is older. The guard must check any other claim with a read, which starts the snapshot.
+_MARK_FRESH = ", @fencedlock_fresh_claim = {}"
+# MariaDB tells whether a transaction is open. In an open one, MySQL rejects the whole statement because of its last assignment, which changes nothing.
+_MARK_FRESH_IF_IDLE = (
+    ", @fencedlock_fresh_claim = if(false /*M! or not @@in_transaction */ /*!80000 or true */, {}, @fencedlock_fresh_claim)"
+    " /*!80000 , session_track_gtids = @@session.session_track_gtids */"
+)
+
+
+@dataclass
+class _Transaction:
+    """The open transaction, as far as the statements show it."""
+
+    # False in a transaction that has begun only because autocommit is off.
+    has_begun: bool = False
+    has_only_begun: bool = False
+    has_run: bool = False
+    claims: str = ""
+    marked_claims: str = ""
+    entered_claims: str = ""
+    # The claims that cannot be newer than its snapshot. None while it cannot have one.
+    older_claims: str | None = None
+    isolation: str | None = None
+    # A refusal, or another error of `enter`.
+    failure: Exception | None = None
+
+
+class Session:
+    """Makes the claim and a refusal last as long as the transaction. In MySQL the claim outlives it, and a refusal undoes only the statement.
+
+    Every cursor class sends its statements through the connection's `query`, so the next user of the connection passes here too.
+    """
+
+    def __init__(self, connection: Any) -> None:
+        # A reference cycle would keep a connection open, with its transaction, after the application has dropped it.
+        self._reference = weakref.ref(connection)
+        self._query, self._commit, self._rollback, self._autocommit = (_method(connection, name) for name in ("query", "commit", "rollback", "autocommit"))
+        self._transaction = _Transaction()
+        self._may_have_claim = False
+        self._is_calling = False
+        # The ID of the server's session, while nothing can have begun or ended its transaction unseen.
+        self._certain_in: int | None = None
+        # True if the server has `enter`. Otherwise the claims for which it had none, because a guard can be installed at any time.
+        self._has_guard = False
+        self._unguarded_for = ""
+        self._results: _mysql_results.Results | None = None
+        for hook in (self.query, self.begin, self.commit, self.rollback, self.autocommit):
+            setattr(connection, hook.__name__, hook)
+        for name in _mysql_results.METHODS:
+            if hasattr(connection, name):
+                setattr(connection, name, functools.partial(self._result, name, _method(connection, name)))
+
+    @property
+    def _connection(self) -> Any:
+        return self._reference()
+
+    def query(self, *args: Any, **kwargs: Any) -> Any:
+        self._drop_results()
+        # The drivers have different names for the first parameter.
+        statement, *options = args or [kwargs.pop("sql" if "sql" in kwargs else "query")]
+        send = functools.partial(self._query, statement, *options, **kwargs)
+        if self._is_calling:
+            return send()
+        return self._run(statement if isinstance(statement, str) else statement.decode("latin-1"), send, is_unbuffered=any((*options, *kwargs.values())))
+
+    def begin(self) -> None:
+        _raise_if_aborted(self._transaction.failure)
+        isolation = None if self._transaction.has_begun else self._transaction.isolation
+        self._end(lambda: self._query("begin"))
+        self._transaction = _Transaction(has_begun=True, has_only_begun=True, claims=_claims.carry(), isolation=isolation)
+
+    def commit(self) -> None:
+        failure = self._transaction.failure
+        self._end(self._rollback if failure else self._commit)
+        _raise_if_aborted(failure)
+
+    def rollback(self) -> None:
+        self._end(self._rollback)
+
+    def autocommit(self, *args: Any, **kwargs: Any) -> None:
+        (value,) = (*args, *kwargs.values())
+        if not value or self._connection.get_autocommit():
+            self._autocommit(value)
+            return
+        # Turning it on commits.
+        try:
+            if self._transaction.failure:
+                self.commit()
+        finally:
+            self._end(lambda: self._autocommit(value))
+
+    def call(self, statement: str, parameters: Sequence[object] | None = None) -> object:
+        """Runs a query, or a procedure of the guard, which commits itself. It needs no claim, and must not leave one for the next transaction."""
+        self._is_calling, self._transaction.has_only_begun = True, False
+        try:
+            with self._connection.cursor() as cursor:
+                cursor.execute(statement, parameters)
+                row = cursor.fetchone() if cursor.description else [None]
+        except Exception as error:
+            if error.args[:1] == (_IN_TRANSACTION,):
+                raise FencingError(_sql.NOT_IDLE) from error
+            raise
+        finally:
+            self._is_calling = False
+        return next(iter(row.values() if isinstance(row, Mapping) else row))
+
+    def may_skip_fence(self, parameters: Sequence[object]) -> bool:
+        try:
+            self.call(_sql.MYSQL_ENTER.format(_sql.mysql_literal(_sql.MYSQL_NOBODY.format(*parameters))))
+        except self._connection.DatabaseError as error:
+            if _sql.sqlstate(error) == _sql.NOT_OWNER:
+                return False
+            if _sql.sqlstate(error) not in _sql.NO_GUARD:
+                raise
+        finally:
+            # It fails only with the connection.
+            with suppress(self._connection.Error):
+                self.call(_sql.MYSQL_CLEAR_CLAIM)
+        # Most users may not read the guard's tables, or there are none.
+        with suppress(self._connection.DatabaseError):
+            if self.call(_sql.MYSQL_HAS_NO_CLOSED_GUARD, parameters):
+                return True
+        return bool(self.call(_sql.MYSQL_SEES_NO_ENFORCING_GUARD, parameters))
+
+    def _run(self, text: str, send: Callable[[], T], is_unbuffered: bool) -> T:
+        _losses.refuse_write(lambda: text)
+        control = _TRANSACTION_CONTROL.match(text)
+        if not (control and control["rollback"]):
+            _raise_if_aborted(self._transaction.failure)
+        _transactions.use(self, lambda session: session._transaction.has_run)
+        claims = self._claims_of_statement()
+        must_enter = bool(_sql.checked(claims)) and self._is_guarded(claims) and self._must_enter(text)
+        if claims != self._unguarded_for:
+            _claims.carry(*_transactions.begun_in(self._connection))
+        if must_enter and not self._is_in_transaction():
+            return self._run_in_transaction(text, send, claims, is_unbuffered)
+        transaction = self._transaction
+        if self._is_in_transaction():
+            transaction.has_run, transaction.claims = True, _claims.union(transaction.claims, claims)
+        if must_enter:
+            self._enter(claims)
+        # Repeated each time, because the driver may have reconnected.
+        elif claims or self._may_have_claim:
+            self._send(claims)
+        self._note(text, claims)
+        result = self._checked(send)
+        if control:
+            self._note_control(text, is_begin=bool(control["begin"]))
+        return result
+
+    def _claims_of_statement(self) -> str:
+        """Outside a hold, they are all of the transaction's. In one, those of holds that have ended are left out unless they are checked."""
+        own, earlier = _claims.current(*_transactions.begun_in(self._connection)), self._transaction.claims
+        if own == earlier or not earlier:
+            return own
+        return _claims.union(own, _claims.still_held(earlier), _sql.checked(earlier)) if _claims.current() else _claims.union(own, earlier)
+
+    def _note(self, text: str, claims: str) -> None:
+        """Records what a statement is about to do to the transaction."""
+        transaction = self._transaction
+        transaction.has_only_begun = transaction.has_only_begun and bool(_WITHOUT_SNAPSHOT.fullmatch(text))
+        if _mysql_sql.is_setting(text):
+            transaction.isolation = _mysql_sql.next_isolation(text) or transaction.isolation
+        elif self._is_in_transaction():
+            transaction.older_claims = claims if transaction.older_claims is None else transaction.older_claims
+        elif not _TRANSACTION_CONTROL.match(text):
+            transaction.isolation = None
+        if not _mysql_sql.keeps_transaction(text):
+            self._certain_in = None
+
+    def _note_control(self, text: str, is_begin: bool) -> None:
+        ended, is_chained = self._transaction, bool(_CHAIN.search(text))
+        self._transaction = _Transaction()
+        if is_begin or is_chained:
+            claims, is_plain = _claims.current(), is_chained or bool(_PLAIN_BEGIN.fullmatch(text))
+            isolation = ended.isolation if is_chained or not ended.has_begun else None
+            self._transaction = _Transaction(True, is_plain and is_begin, claims=claims, older_claims=None if is_plain else claims, isolation=isolation)
+
+    def _send(self, claims: str) -> None:
+        """Sets the claims. Marks them as fresh once in each transaction, if it cannot have a snapshot yet."""
+        transaction, value = self._transaction, _sql.mysql_literal(claims)
+        statement = f"set @fencedlock_claim = {value}"
+        self._may_have_claim = True
+        if claims != transaction.entered_claims:
+            transaction.entered_claims = ""
+        if claims and claims != transaction.marked_claims:
+            transaction.marked_claims = claims if self._is_in_transaction() else ""
+            try:
+                self._query(statement + (_MARK_FRESH if transaction.has_only_begun else _MARK_FRESH_IF_IDLE).format(value))
+            except Exception as error:
+                if error.args[:1] != (_NOT_SETTABLE_IN_TRANSACTION,):
+                    raise
+            else:
+                return
+        self._query(statement)
+        self._may_have_claim = bool(claims)
+
+    def _is_guarded(self, claims: str) -> bool:
+        """False for a second server of the application, which has no guard."""
+        if not self._has_guard and claims != self._unguarded_for:
+            self._may_have_claim = True
+            try:
+                self._query(_sql.MYSQL_ENTER.format("null"))
+            except self._connection.DatabaseError as error:
+                # Any other error, and a missing privilege of a user who may take keys, recurs in the real call.
+                if _sql.sqlstate(error) in _sql.NO_GUARD and not self.call(_sql.MYSQL_MAY_TAKE):
+                    self._unguarded_for = claims
+                    _unfenced.warn_of_missing_guard()
+                    return False
+            self._has_guard = True
+        return self._has_guard
+
+    def _must_enter(self, text: str) -> bool:
+        """For a statement with a checked claim. Rejects one that would do its work unchecked."""
+        kind = _mysql_sql.kind(text, lambda: len(self._connection.escape("\\")) > len("'\\'"))
+        if kind is Kind.COMMITS and _sql.checked(_claims.current()):
+            raise FencingError(
+                "this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
+                "run it outside the hold, and use the driver's transaction API"
+            )
+        if kind is Kind.CONTROL:
+            return False
+        if self._certain_in != self._connection.thread_id():
+            self._find_transaction()
+        return kind is not Kind.SETTING
+
+    def _find_transaction(self) -> None:
+        """An error, a procedure or a new connection may have ended the transaction, and unrecognised text may have begun one."""
+        transaction = self._transaction
+        transaction.entered_claims = ""
+        if self._connection.get_autocommit():
+            try:
+                self._query("savepoint fencedlock")
+                self._query("release savepoint fencedlock")
+            except self._connection.DatabaseError as error:
+                if error.args[:1] != (_NO_SUCH_SAVEPOINT,):
+                    raise
+                self._transaction = _Transaction()
+            else:
+                if not transaction.has_begun:
+                    transaction.has_begun, transaction.older_claims = True, ""
+        self._certain_in = self._connection.thread_id()
+
+    def _enter(self, claims: str) -> None:
+        transaction = self._transaction
+        if claims == transaction.entered_claims:
+            return
+        self._may_have_claim = True
+        try:
+            self._require_fresh_snapshot(claims)
+            self._query(_sql.MYSQL_ENTER.format(_sql.mysql_literal(claims)))
+        except Exception as error:
+            self._abort(error)
+            _sql.raise_if_refused(error)
+            raise
+        transaction.entered_claims = claims
+
+    def _require_fresh_snapshot(self, claims: str) -> None:
+        """The guard cannot tell whether a snapshot is older than the take, without starting one."""
+        transaction = self._transaction
+        if transaction.older_claims is None or _claims.includes(transaction.older_claims, _sql.checked(claims)):
+            return
+        # Both levels below REPEATABLE READ begin with this word.
+        if not str(transaction.isolation or self.call(_sql.MYSQL_ISOLATION)).lower().startswith("read"):
+            raise _sql.stale_snapshot("it has run a statement, so its snapshot may be older than the take")
+        transaction.older_claims = _claims.union(transaction.older_claims, claims)
+
+    def _run_in_transaction(self, text: str, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
+        """In autocommit mode, the lock of `enter` would end before the statement."""
+        if is_unbuffered:
+            raise FencingError("in autocommit mode, a hold cannot commit after an unbuffered cursor's statement: begin a transaction first")
+        try:
+            self._query("begin")
+            self._enter(claims)
+            self._note(text, claims)
+            result = self._checked(send)
+            results = _mysql_results.read_all(self._connection)
+            self._commit()
+        except BaseException:
+            with suppress(Exception):
+                self._rollback()
+            self._certain_in = None
+            raise
+        finally:
+            self._transaction = _Transaction()
+        self._results = results
+        results.open()
+        return result
+
+    def _result(self, name: str, method: Callable[..., object], *args: Any, **kwargs: Any) -> object:
+        # A refusal can arrive after the statement's first result.
+        return self._checked(functools.partial(getattr(self._results, name, method), *args, **kwargs))
+
+    def _drop_results(self) -> None:
+        if self._results:
+            self._results.close()
+            self._results = None
+
+    def _is_in_transaction(self) -> bool:
+        return self._transaction.has_begun or not self._connection.get_autocommit()
+
+    def _end(self, end: Callable[[], object]) -> None:
+        self._drop_results()
+        self._certain_in = None
+        try:
+            end()
+            self._certain_in = self._connection.thread_id()
+        finally:
+            self._transaction = _Transaction()
+
+    def _checked(self, function: Callable[[], T]) -> T:
+        try:
+            return function()
+        except BaseException as error:
+            # A deadlock, for example, rolls the transaction back.
+            self._certain_in = None
+            if isinstance(error, LostOwnership) or not isinstance(error, Exception) or _sql.sqlstate(error) != _sql.NOT_OWNER:
+                raise
+            self._abort(error)
+            raise _sql.lost_ownership(error) from error
+
+    def _abort(self, error: Exception) -> None:
+        if self._is_in_transaction():
+            self._transaction.failure = error
+        # At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
+        with suppress(Exception):
+            self._rollback()
+
+
+def _method(connection: Any, name: str) -> Any:
+    """The connection's present method, without a strong reference to the connection."""
+    function, reference = getattr(type(connection), name), weakref.ref(connection)
+    return vars(connection).get(name) or (lambda *args, **kwargs: function(reference(), *args, **kwargs))
+
+
+def _raise_if_aborted(failure: Exception | None) -> None:
+    if failure is None:
+        return
+    if isinstance(failure, LostOwnership) or _sql.sqlstate(failure) == _sql.NOT_OWNER:
+        raise _sql.lost_ownership(failure, "this transaction was refused, and accepts only rollback(): ") from failure
+    raise FencingError(f"this transaction could not be checked, and accepts only rollback(): {failure}") from failure

@@ -1,0 +1,149 @@
+"""The drivers' own features on a guard without triggers."""
+
+# The drivers have no common type.
+# ruff: noqa: ANN401
+
+import unittest
+from contextlib import closing, nullcontext
+from typing import Any
+
+import fencedlock.mysql
+import fencedlock.psycopg
+import MySQLdb
+import psycopg
+import pymysql
+from fencedlock import FencingError, LostOwnership, NothingChecked, StaleSnapshot
+from guarded import MYSQL_LOGIN, URL, Guarded
+
+
+class Postgres(Guarded):
+    def setUp(self) -> None:
+        super().setUp()
+        self.database = self.enterContext(closing(self.connect(autocommit=True, cursor_factory=fencedlock.psycopg.Cursor)))
+
+    def test_a_database_without_a_guard_works_and_is_reported(self) -> None:
+        other = self.enterContext(closing(psycopg.connect(URL, dbname="postgres", cursor_factory=fencedlock.psycopg.Cursor)))
+        with self.assertLogs("fencedlock") as log, self.assertRaises(NothingChecked), self.hold(require_check=True):
+            self.assertEqual([other.execute("select 1").fetchone() for _ in range(2)], [(1,)] * 2)
+        self.assertEqual(other.execute("select 1").fetchone(), (1,))
+        self.assertIn("finds no guard", *log.output)
+
+    def test_a_hold_that_has_only_locked_a_table_checks_the_rest_of_its_transaction(self) -> None:
+        with self.assertRaises(LostOwnership), self.database.transaction():
+            with self.hold():
+                self.database.execute("lock table items in row share mode")
+            self.take()
+            self.database.execute(self.insert("stale"))
+
+    def test_a_savepoint_of_the_driver_does_not_end_the_check(self) -> None:
+        with self.assertRaises(LostOwnership), self.database.transaction():
+            with self.database.transaction(force_rollback=True), self.hold():
+                self.database.execute("select 1")
+            self.take()
+            self.database.execute(self.insert("stale"))
+
+    def test_the_next_transaction_may_set_its_isolation_level(self) -> None:
+        with self.hold():
+            self.database.execute("select 1")
+        with self.database.transaction():
+            self.database.execute("set transaction isolation level serializable; select 1")
+            self.database.execute(self.insert("web"))
+        self.assertEqual(self.rows(), [("web", "")])
+
+    def test_end_in_the_middle_is_rejected(self) -> None:
+        with self.assertRaisesRegex(FencingError, "transaction API"), self.hold():
+            self.database.execute(f"select 1; end; {self.insert('unchecked')}")
+
+
+class PyMySql(Guarded):
+    is_mysql = True
+    driver: Any = pymysql
+
+    def open(self, **options: object) -> Any:
+        flags = {"client_flag": pymysql.constants.CLIENT.MULTI_STATEMENTS, "ssl_disabled": True} if self.driver is pymysql else {}
+        return self.enterContext(closing(self.driver.connect(**MYSQL_LOGIN | flags | options)))
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.database = fencedlock.mysql.install(self.open(autocommit=True))
+        self.execute = self.database.cursor().execute
+
+    def test_results_in_autocommit_mode_are_those_of_the_driver(self) -> None:
+        def results(connection: Any, statement: str) -> list[object]:
+            with connection.cursor() as cursor:
+                seen: list[object] = [cursor.execute(statement)]
+                while len(seen) == 1 or cursor.nextset():
+                    seen.append((cursor.rowcount, cursor.warning_count, cursor.description or bool(cursor.lastrowid), list(cursor.fetchall())))
+                return seen
+
+        statements = [self.insert("one"), "select 1 / 0", "show warnings", f"call add_item_between_results('{self.key}')", f"{self.insert('two')}; select 2"]
+        plain = self.open(autocommit=True)
+        expected = [results(plain, statement) for statement in statements]
+        with self.hold() as hold:
+            self.assertEqual([results(self.database, statement) for statement in statements], expected)
+        self.assertEqual([claim for _, claim in self.rows()], [""] * 3 + [hold.claim] * 3)
+
+    def test_a_statement_commits_although_its_results_are_not_read(self) -> None:
+        with self.hold():
+            for count, next_call in enumerate([self.database.ping, self.database.commit, lambda: self.execute("select 1")], 1):
+                self.execute(f"call add_item_between_results('{self.key}')")
+                self.assertEqual(len(self.rows()), count)
+                next_call()
+
+    def test_an_unbuffered_cursor(self) -> None:
+        with self.hold(), self.database.cursor(self.driver.cursors.SSCursor) as cursor:
+            if self.driver is pymysql:
+                self.assertRaisesRegex(FencingError, "begin a transaction", cursor.execute, "select 1")
+                self.database.begin()
+            cursor.execute("select 1 union select 2")
+            self.assertEqual(list(cursor.fetchall()), [(1,), (2,)])
+
+    def test_the_statement_after_a_procedure_that_commits_is_checked(self) -> None:
+        self.query(f"create procedure commit_{self.key}() commit")
+        for begin in [self.database.begin, lambda: self.database.autocommit(False)]:
+            with self.hold():
+                begin()
+                self.execute(f"call commit_{self.key}()")
+                self.take()
+                self.assertRaises(LostOwnership, self.execute, self.insert("stale"))
+                self.database.rollback()
+
+    def test_a_transaction_that_began_unseen_is_not_committed(self) -> None:
+        self.execute("set session transaction isolation level read committed")
+        self.execute("/* unseen */ begin")
+        self.execute(self.insert("before"))
+        with self.hold():
+            self.execute(self.insert("held"))
+        self.database.rollback()
+        self.assertEqual(self.rows(), [])
+
+    def test_the_isolation_level_of_one_transaction_counts(self) -> None:
+        cases = [("repeatable read", "read committed", nullcontext()), ("read committed", "serializable", self.assertRaises(StaleSnapshot))]
+        for session, own, expectation in cases:
+            self.execute(f"set session transaction isolation level {session}")
+            self.execute(f"set transaction isolation level {own}")
+            self.database.begin()
+            self.execute("select 1")
+            with expectation, self.hold():
+                self.execute("select 1")
+            self.database.rollback()
+
+    def test_ddl_is_rejected_wherever_it_hides(self) -> None:
+        with self.hold():
+            for statement in ["/*!50001 drop table missing */", "# a\nDROP\ttable missing", "set autocommit = 1; select 1", "rollback to s; select 1"]:
+                self.assertRaisesRegex(FencingError, "outside the hold", self.execute, statement)
+            self.execute("set sql_mode = 'NO_BACKSLASH_ESCAPES'")
+            self.assertRaisesRegex(FencingError, "outside the hold", self.execute, r"select '\'; drop table missing; select '\'")
+
+    def test_a_user_who_finds_no_guard_works_as_before(self) -> None:
+        other = fencedlock.mysql.install(self.open(user="stranger", database="stranger", autocommit=True))
+        with self.assertRaises(NothingChecked), self.hold(require_check=True):
+            other.cursor().execute(f"create table t{self.key} (n int)")
+
+
+class MySqlClient(PyMySql):
+    driver = MySQLdb
+
+
+# The warning is logged once per process, so the test that expects it runs first.
+unittest.main(defaultTest=["Postgres", "PyMySql", "MySqlClient"])
