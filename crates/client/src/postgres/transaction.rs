@@ -8,7 +8,11 @@ use tokio_postgres::{
     types::{ToSql, Type},
 };
 
-use super::{setting, testing::TestHold};
+use super::{
+    checks::{self, Usage},
+    setting,
+    testing::TestHold,
+};
 
 /// The error of an application's lock.
 pub type LockError = Box<dyn Error + Send + Sync>;
@@ -57,12 +61,21 @@ pub enum FenceError {
     /// The database has no guard, or `FENCEDLOCK_FENCING` is invalid or not allowed there. A retry does not help.
     #[error("{0}")]
     Configuration(String),
+    /// Any other error of the driver that was given to [`Fence::check`].
+    #[error("the database: {0}")]
+    Driver(#[source] Box<dyn Error + Send + Sync>),
+    /// The hold has fenced no transaction. Only [`Fence::require_check`] returns it.
+    #[error("{0}")]
+    NothingChecked(String),
 }
+
+/// The SQLSTATE with which the guard refuses a former owner.
+const LOST_OWNERSHIP: &str = "FL002";
 
 impl From<tokio_postgres::Error> for FenceError {
     fn from(error: tokio_postgres::Error) -> Self {
         match error.as_db_error() {
-            Some(refusal) if refusal.code().code() == "FL002" => {
+            Some(refusal) if refusal.code().code() == LOST_OWNERSHIP => {
                 Self::LostOwnership(refusal.message().to_owned())
             }
             _ => Self::Database(error),
@@ -71,22 +84,28 @@ impl From<tokio_postgres::Error> for FenceError {
 }
 
 /// The claim of one acquisition. It is never renewed.
+///
+/// If the last clone of a hold's fence is dropped before it has fenced a transaction, it warns on standard error,
+/// once for each lock.
 #[derive(Clone, Debug)]
 pub struct Fence {
     claim: String,
     /// `None` for a claim that was issued elsewhere.
     hold: Option<Arc<TestHold>>,
+    /// `None` also with fencing off.
+    usage: Option<Arc<Usage>>,
 }
 
 impl Fence {
     /// Uses a claim, such as [that of a Lease's grant](fencedlock_core::epoch::claim::claim).
     pub fn from_claim(claim: impl Into<String>) -> Self {
-        Self { claim: claim.into(), hold: None }
+        Self { claim: claim.into(), hold: None, usage: None }
     }
 
     /// With fencing off, `claim` is empty.
     fn held(name: &str, key: &str, claim: String) -> Self {
-        Self { claim, hold: Some(Arc::new(TestHold::new(name, key))) }
+        let usage = (!claim.is_empty()).then(|| Arc::new(Usage::new(name)));
+        Self { claim, hold: Some(Arc::new(TestHold::new(name, key))), usage }
     }
 
     /// Uses the claim that `fencedlock run` passed to this process, if any.
@@ -123,9 +142,7 @@ impl Fence {
                 loop {
                     let parameters: [Parameter<'_>; 3] =
                         [(&name, Type::TEXT), (&ticket, Type::INT8), (&key, Type::TEXT)];
-                    if let Some(claim) =
-                        take(db, "select fencedlock.take_key($1, $2, $3)", &parameters).await?
-                    {
+                    if let Some(claim) = take_key(db, &parameters).await? {
                         return Ok(Some(claim));
                     }
                     ticket = read_ticket(db, name).await?;
@@ -174,32 +191,81 @@ impl Fence {
 
     /// The claim: `namespace/name=epoch@holder`. It is empty for a hold with fencing off.
     pub fn claim(&self) -> &str {
+        self.silence_warning();
         &self.claim
     }
 
     /// Begins a transaction whose writes carry the claim.
     ///
     /// # Errors
-    /// If the database fails. A former owner is refused only when it writes.
+    /// If the database fails. A former owner is refused here if the boundary has `transactions`, and otherwise when
+    /// it writes.
     pub async fn transaction<'a>(&self, db: &'a mut Client) -> Result<Transaction<'a>, FenceError> {
         let transaction = db.transaction().await?;
         self.apply_to(&transaction).await?;
         Ok(transaction)
     }
 
-    /// Makes the later writes of a transaction carry the claim, for one with its own isolation level.
+    /// Makes the later writes of a transaction carry the claim, for one with its own isolation level. Call it
+    /// again after a rollback to a savepoint from before the call.
     ///
     /// # Errors
-    /// If the database fails.
+    /// As for [`transaction`](Self::transaction).
     pub async fn apply_to(&self, transaction: &Transaction<'_>) -> Result<(), FenceError> {
-        self.check_simulated_loss()?;
-        // Turning fencing off never suppresses the claim of `fencedlock run`.
-        let fence = if self.is_skipped() { Self::from_env() } else { Some(self.clone()) };
-        if let Some(Self { claim, .. }) = fence {
-            let set_claim = "select set_config('fencedlock.claim', $1, true)";
-            transaction.query_typed(set_claim, &[(&claim, Type::TEXT)]).await?;
+        if let Some(claims) = self.use_claims()? {
+            transaction.query_typed(checks::statement(&claims), &[(&claims, Type::TEXT)]).await?;
         }
         Ok(())
+    }
+
+    /// Like [`apply_to`](Self::apply_to), for an open transaction of any driver. `run` must run the statement in that
+    /// transaction, with the second argument as `$1`. `sqlstate` returns the code of the driver's error.
+    ///
+    /// # Errors
+    /// [`FenceError::LostOwnership`] if the guard refuses the claim, and [`FenceError::Driver`] for any other error.
+    pub async fn check<T, E: Error + Send + Sync + 'static, F: Future<Output = Result<T, E>>>(
+        &self,
+        run: impl FnOnce(&'static str, String) -> F,
+        sqlstate: impl FnOnce(&E) -> Option<String>,
+    ) -> Result<(), FenceError> {
+        let Some(claims) = self.use_claims()? else { return Ok(()) };
+        match run(checks::statement(&claims), claims).await {
+            Ok(_) => Ok(()),
+            Err(error) if sqlstate(&error).as_deref() == Some(LOST_OWNERSHIP) => {
+                Err(FenceError::LostOwnership(error.to_string()))
+            }
+            Err(error) => Err(FenceError::Driver(Box::new(error))),
+        }
+    }
+
+    /// Call it at the end of a hold that must have fenced a transaction.
+    ///
+    /// # Errors
+    /// [`FenceError::NothingChecked`] if no clone of this fence has, unless fencing is off.
+    pub fn require_check(&self) -> Result<(), FenceError> {
+        self.silence_warning();
+        let message = self.usage.as_ref().and_then(|usage| usage.nothing_checked());
+        message.map_or(Ok(()), |message| Err(FenceError::NothingChecked(message)))
+    }
+
+    /// The claims for a transaction, if it gets any.
+    fn use_claims(&self) -> Result<Option<String>, FenceError> {
+        if let Some(usage) = &self.usage {
+            usage.record();
+        }
+        self.check_simulated_loss()?;
+        // Turning fencing off never suppresses the claim of `fencedlock run`.
+        Ok(if self.is_skipped() {
+            Self::from_env().map(|fence| fence.claim)
+        } else {
+            Some(self.claim.clone())
+        })
+    }
+
+    fn silence_warning(&self) {
+        if let Some(usage) = &self.usage {
+            usage.silence();
+        }
     }
 
     /// Restarts the `keyRetention` of a fence from [`hold`](Self::hold). It does not extend the application's lock.
@@ -207,13 +273,15 @@ impl Fence {
     /// # Errors
     /// If the claim is no longer current, or the database fails.
     pub async fn extend(&self, db: &mut Client) -> Result<(), FenceError> {
-        self.check_simulated_loss()?;
+        self.check_simulated_loss().inspect_err(|_| self.silence_warning())?;
         if self.is_skipped() {
             return Ok(());
         }
         let name = self.claim.split('=').next().unwrap_or_default();
         let parameters: [Parameter<'_>; 2] = [(&name, Type::TEXT), (&self.claim, Type::TEXT)];
-        call(db, "select fencedlock.extend_key($1, $2)", &parameters).await?;
+        call(db, "select fencedlock.extend_key($1, $2)", &parameters)
+            .await
+            .inspect_err(|_| self.silence_warning())?;
         Ok(())
     }
 
@@ -260,6 +328,16 @@ async fn read_from_guard(db: &mut Client, statement: &str, name: &str) -> Result
             )))
         }
         result => Ok(result?.try_get(0)?),
+    }
+}
+
+/// Takes a key's fence. Guards of earlier versions have only `take_key`.
+async fn take_key(db: &mut Client, parameters: &[Parameter<'_>]) -> Result<Option<String>, FenceError> {
+    match take(db, "select fencedlock.take_checked($1, $2, $3)", parameters).await {
+        Err(FenceError::Database(error)) if error.code() == Some(&SqlState::UNDEFINED_FUNCTION) => {
+            take(db, "select fencedlock.take_key($1, $2, $3)", parameters).await
+        }
+        outcome => outcome,
     }
 }
 
