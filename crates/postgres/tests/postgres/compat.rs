@@ -346,6 +346,8 @@ async fn upgrade_shared_tables_and_keys(stored: &StoredVersion) {
     let next = text(&former, take).await;
     assert!(next.starts_with("default/orders=3@"), "{next}");
     assert_eq!(sqlstate(&owner, write).await, "FL002");
+    let next = text(&former, &take.replace("take_key", "take_checked")).await;
+    assert!(next.starts_with("default/orders=4@") && !next.ends_with("-checked"), "{next}");
 }
 
 /// An earlier version's guard in mode Observe refuses no write, keeps counting, and can be switched to

@@ -12,7 +12,7 @@ pub const NO_TICKET_CHECK: (&str, &str) = ("coalesce(former_epoch, 0) <= ticket"
 pub const NO_FLOOR: (&str, &str) =
     ("found and ticket >= coalesce(pg_sequence_last_value(@floor_oid@), 0)", "found");
 
-const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
+pub const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
 
 cases! {
     has_keys: true;
@@ -51,15 +51,15 @@ cases! {
     a_key_column_works_on_partitions_and_through_a_migration => "ok FL005 FL005 ok";
 }
 
-async fn workers(world: &World) -> (Client, Client) {
+pub async fn workers(world: &World) -> (Client, Client) {
     (world.worker().await, world.worker().await)
 }
 
-async fn snapshot(client: &Client, level: &str) {
+pub async fn snapshot(client: &Client, level: &str) {
     run(client, &format!("begin isolation level {level}; select 1")).await;
 }
 
-async fn be_impatient(world: &mut World) {
+pub async fn be_impatient(world: &mut World) {
     // A canary's race can outlast this patience on a busy machine, so the examination's result is ignored.
     world.spec["patience"] = json!("200ms");
     world.generation += 1;
@@ -250,7 +250,7 @@ async fn bad_arguments_change_nothing(world: World) -> Vec<String> {
     ]
 }
 
-const SWEEP: &str = "select BASE_sweep('0', 100)";
+pub const SWEEP: &str = "select BASE_sweep('0', 100)";
 
 async fn a_deleted_fence_admits_no_former_owner(world: World) -> Vec<String> {
     let a = world.worker().await;

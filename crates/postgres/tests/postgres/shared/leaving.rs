@@ -20,20 +20,20 @@ use super::{
 };
 use crate::manual::fencedlock;
 
-const REMOVE: [&str; 6] = ["guard", "remove", "db", "-n", "team", "--yes"];
-const PURGE: [&str; 7] = ["guard", "remove", "db", "-n", "team", "--purge", "--yes"];
+pub const REMOVE: [&str; 6] = ["guard", "remove", "db", "-n", "team", "--yes"];
+pub const PURGE: [&str; 7] = ["guard", "remove", "db", "-n", "team", "--purge", "--yes"];
 const OPEN_COPY: [&str; 3] = ["guard", "open-copy", "--yes"];
-const CONFIRMED: [&str; 4] = ["guard", "open-copy", "--yes", "--confirm-copy"];
+pub const CONFIRMED: [&str; 4] = ["guard", "open-copy", "--yes", "--confirm-copy"];
 
 /// Runs a command that must succeed, and returns its output.
-fn succeed(args: &[&str], url: &str) -> String {
+pub fn succeed(args: &[&str], url: &str) -> String {
     let (code, output) = fencedlock(args, "", Some(url));
     assert_eq!(code, 0, "{args:?}: {output}");
     output
 }
 
 /// Runs a client program of the server's own version.
-async fn tool(guarded: &Guarded, program: &str, args: &[&str], input: &[u8]) -> Vec<u8> {
+pub async fn tool(guarded: &Guarded, program: &str, args: &[&str], input: &[u8]) -> Vec<u8> {
     let directory = guarded.world.admin("select setting from pg_config where name = 'BINDIR'").await;
     let mut command = Command::new(format!("{directory}/{program}"));
     let mut child = command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -43,7 +43,7 @@ async fn tool(guarded: &Guarded, program: &str, args: &[&str], input: &[u8]) -> 
     output.stdout
 }
 
-async fn schema(guarded: &Guarded) -> String {
+pub async fn schema(guarded: &Guarded) -> String {
     let dump = tool(guarded, "pg_dump", &["--schema-only", &guarded.world.db.url("postgres")], &[]).await;
     // Each dump has a random key in these lines.
     let is_stable = |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");

@@ -71,6 +71,45 @@ async fn a_former_owner_loses_ownership_and_no_claim_stays_on_the_connection() {
 }
 
 #[tokio::test]
+async fn a_checked_transaction_of_any_driver_is_refused_when_it_begins() {
+    let world = World::new().await.without_tables().await;
+    world.examine().await;
+    let mut db = world.worker().await;
+    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    assert!(matches!(former.require_check(), Err(FenceError::NothingChecked(_))));
+    write(&former.clone(), &mut db).await.unwrap();
+    former.require_check().unwrap();
+
+    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    assert!(matches!(former.transaction(&mut db).await, Err(FenceError::LostOwnership(_))));
+    let check = async |fence: &Fence, begin: &str| {
+        run(&db, begin).await;
+        let db = &db;
+        let execute = |sql: &'static str, claims: String| async move { db.execute(sql, &[&claims]).await };
+        let sqlstate = |error: &tokio_postgres::Error| error.code().map(|code| code.code().to_owned());
+        let result = fence.check(execute, sqlstate).await;
+        run(db, "commit").await;
+        result
+    };
+    check(&owner, "begin").await.unwrap();
+    owner.require_check().unwrap();
+    assert!(matches!(check(&former, "begin").await, Err(FenceError::LostOwnership(_))));
+    assert!(matches!(check(&owner, "begin; select 1 / 0").await, Err(FenceError::Driver(_))));
+    assert_eq!(run(&db, "select current_setting('fencedlock.claim') = ''").await, "t");
+}
+
+#[tokio::test]
+async fn a_guard_without_take_checked_still_fences() {
+    let world = World::with_keys().await;
+    world.admin("drop function fencedlock.take_checked, fencedlock.enter").await;
+    let mut db = world.worker().await;
+    let former = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    let owner = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+    assert!(matches!(write(&former, &mut db).await, Err(FenceError::LostOwnership(_))));
+    write(&owner, &mut db).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_key_that_was_taken_meanwhile_is_taken_only_while_the_lock_is_held() {
     let world = World::with_keys().await;
     let mut db = world.worker().await;

@@ -94,6 +94,26 @@ async fn fencing_is_off_only_on_request_and_never_under_an_enforcing_guard() {
     assert_eq!(worker(&world, &[off]), format!("{warning}acquired 0: {without_frameworks}\n"));
 }
 
+#[tokio::test]
+async fn holds_that_fence_nothing_warn_once() {
+    if let Ok(url) = env::var(URL_VARIABLE) {
+        let mut db = connect(&url).await;
+        for is_used in [true, false, false] {
+            let fence = Fence::hold(&mut db, NAME, "1", &mut Scripted::default()).await.unwrap();
+            if is_used {
+                write(&fence, &mut db).await.unwrap();
+            }
+            drop(fence);
+            eprintln!("ended");
+        }
+        return;
+    }
+    let output = worker(&World::with_keys().await, &[]);
+    let lines: Vec<_> = output.lines().map(|line| line.split(". ").next().unwrap()).collect();
+    let warning = format!("fencedlock: no statement was checked in the hold of {NAME}");
+    assert_eq!(lines, ["ended", &warning, "ended", "ended"]);
+}
+
 #[test]
 fn the_question_for_off_mode_is_that_of_the_table() {
     let lines = cases("/may_skip_fence/postgres/0");

@@ -1,6 +1,7 @@
-//! Shared tables and fences per key, and opening and purging every kind of guard.
+//! Shared tables and fences per key, checked transactions, and opening and purging every kind of guard.
 
 mod bystanders;
+mod checked;
 mod failures;
 mod keys;
 mod leaving;
@@ -21,6 +22,7 @@ pub use proof::every_layout_is_proven_on;
 pub async fn run_all(server: &Server) {
     tables::run_all(server).await;
     keys::run_all(server).await;
+    checked::run_all(server).await;
     opening::run_all(server).await;
     leaving::run_all(server).await;
     bystanders::run_all(server).await;

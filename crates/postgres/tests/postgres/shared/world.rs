@@ -55,6 +55,14 @@ impl World {
         world
     }
 
+    /// Declares only checked transactions, for an operator that has no privilege on the application's objects.
+    pub async fn without_tables(mut self) -> Self {
+        self.admin("revoke OWNER, APP, WEB from OPERATOR").await;
+        (self.spec["sharedTables"], self.spec["sharedWith"]) = (json!([]), json!([]));
+        (self.spec["transactions"], self.has_keys) = (json!({}), true);
+        self
+    }
+
     pub fn boundary(&self) -> Postgres {
         self.boundary_of("db", "writer")
     }
@@ -65,6 +73,7 @@ impl World {
             .iter()
             .fold(boundary, |boundary, (original, defect)| boundary.with_defect(original, defect))
             .with_database_epochs(self.has_keys)
+            .with_additions(serde_json::from_value(json!({"postgres": self.spec})).unwrap())
     }
 
     pub fn request(&self, floor: u64) -> ExamineRequest {
@@ -195,20 +204,22 @@ pub fn summary(results: Vec<String>) -> String {
 /// Declares scripted cases as `function => expected results, defects => results with them;`. Each is a test,
 /// and its defect twin another. `run_all` runs the cases without defects on a given server.
 macro_rules! cases {
-    (has_keys: $has_keys:expr; $($name:ident => $expected:expr $(, $defects:expr => $defective:expr)?;)*) => {
-        async fn installed(server: &Server, defects: super::world::Defects) -> World {
+    (has_keys: $has_keys:expr $(, $change:ident)?; $($name:ident => $expected:expr $(, $defects:expr => $defective:expr)?;)*) => {
+        async fn installed(server: &Server, defects: crate::shared::world::Defects) -> World {
             let world = World { has_keys: $has_keys, defects, ..World::on(server).await };
+            $(let world = world.$change().await;)?
             world.examine().await;
             world
         }
 
         pub async fn run_all(server: &Server) {$(
             let results = Box::pin($name(installed(server, &[]).await)).await;
-            assert_eq!(super::world::summary(results), $expected, stringify!($name));
+            assert_eq!(crate::shared::world::summary(results), $expected, stringify!($name));
         )*}
 
         $(mod $name {
-            use super::{super::world::summary, *};
+            use super::*;
+            use crate::shared::world::summary;
 
             #[tokio::test]
             async fn holds() {

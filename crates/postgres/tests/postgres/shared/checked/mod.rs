@@ -1,0 +1,52 @@
+//! Checked transactions: `take_checked` and `enter`, mostly on a boundary without tables.
+
+mod cases;
+mod lifecycle;
+mod proof;
+mod race;
+mod servers;
+
+pub use cases::run_all;
+use tokio_postgres::Client;
+
+use super::world::{Defects, WRITE, World, run};
+
+const NO_ADVISORY_LOCK: (&str, &str) =
+    ("is_locked := pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "is_locked := 1");
+const NO_LOCKING_READ: (&str, &str) =
+    ("epoch = its_epoch and claim = line for share", "epoch = its_epoch and claim = line");
+const NO_REFUSAL: (&str, &str) = ("perform @schema@.@judge@(line, 'this database')", "null");
+const SWEEP_IGNORES_LOCK: (&str, &str) = ("pg_try_advisory_xact_lock(hashtextextended(claim, 0))", "true");
+const ANY_CALLER_TAKES: (&str, &str) = ("is distinct from 'on'", "= 'never'");
+
+/// A boundary without tables, whose guard is installed.
+async fn installed(defects: Defects) -> World {
+    let world = World { defects, ..World::new().await.without_tables().await };
+    world.examine().await;
+    world
+}
+
+/// Returns a claim or the SQLSTATE.
+async fn take(client: &Client, key: &str) -> String {
+    run(
+        client,
+        &format!("select fencedlock.take_checked('team/writer', fencedlock.ticket('team/writer'), '{key}')"),
+    )
+    .await
+}
+
+async fn enter(client: &Client, claims: &str) -> String {
+    run(client, &format!("select fencedlock.enter('{claims}')")).await
+}
+
+/// Begins a checked transaction, and writes in it.
+async fn begin(client: &Client, claims: &str) -> String {
+    run(client, &format!("begin; select fencedlock.enter('{claims}'); {WRITE}")).await
+}
+
+/// Like [`begin`], and rolls back.
+async fn write(client: &Client, claims: &str) -> String {
+    let result = begin(client, claims).await;
+    run(client, "rollback").await;
+    result
+}
