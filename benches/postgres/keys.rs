@@ -11,8 +11,8 @@ use serde_json::json;
 
 use crate::pgbench;
 
-const CLIENTS: u32 = 8;
-const ROWS: u32 = 10_000;
+pub const CLIENTS: u32 = 8;
+pub const ROWS: u32 = 10_000;
 /// Three rounds for each workload, so that each runs equally often in each position.
 const ROUNDS: usize = 21;
 /// The duration of one measurement. It is short, so that the machine's speed changes little within a round.
@@ -42,6 +42,7 @@ pub async fn measure(results: &mut Results) {
     let writer = db.writer.as_str();
     let [plain, one, ten, keyed, bound, few, many] = throughput(
         &db,
+        ROUNDS,
         [
             (WEB, update("plain")),
             (WEB, update("one")),
@@ -122,7 +123,7 @@ async fn create_fences(db: &Db, table: &str, keys: u32) {
 }
 
 /// A pgbench expression for a random number below `bound` that no other client draws.
-fn own_number(bound: u32) -> String {
+pub fn own_number(bound: u32) -> String {
     format!("random(0, {}) * {CLIENTS} + :client_id", bound / CLIENTS - 1)
 }
 
@@ -167,9 +168,9 @@ fn take_and_update(table: &str, keys: u32) -> String {
 }
 
 /// Runs each script as its role, and returns its transactions per second in each round.
-fn throughput<const N: usize>(db: &Db, workloads: [(&str, String); N]) -> [Vec<f64>; N] {
+pub fn throughput<const N: usize>(db: &Db, rounds: usize, workloads: [(&str, String); N]) -> [Vec<f64>; N] {
     let mut rates = [const { Vec::new() }; N];
-    for round in 0..ROUNDS {
+    for round in 0..rounds {
         for index in (0..N).map(|position| (round + position) % N) {
             let (role, script) = &workloads[index];
             rates[index].push(pgbench::transactions_per_second(&db.url(role), script, CLIENTS, SECONDS, ""));

@@ -1,7 +1,7 @@
 //! Benchmarks the guard on a real PostgreSQL server: single-row updates with the guard, without it and with
 //! an empty trigger in alternating rounds; activation under load; proof duration; grant and revocation
-//! latency; and shared tables and keys. Run by `make bench`. The arguments `latency` and `keys` each run only
-//! that part.
+//! latency; shared tables and keys; and checked transactions. Run by `make bench`. The arguments `latency`, `keys`
+//! and `checked` each run only that part. `checked brief` runs one round, and records nothing.
 
 #![allow(
     missing_docs,
@@ -13,6 +13,7 @@
     reason = "benchmark code"
 )]
 
+mod checked;
 mod keys;
 mod latency;
 mod pgbench;
@@ -41,6 +42,14 @@ async fn main() {
     if std::env::args().any(|argument| argument == "keys") {
         keys::measure(&mut results).await;
         return results.write();
+    }
+    if std::env::args().any(|argument| argument == "checked") {
+        let is_brief = std::env::args().any(|argument| argument == "brief");
+        checked::measure(&mut results, is_brief).await;
+        if !is_brief {
+            results.write();
+        }
+        return;
     }
     let server = Server::start("bench", &["max_connections=100", "shared_buffers=256MB", "max_wal_size=4GB"]);
     if std::env::args().any(|argument| argument == "latency") {
@@ -96,6 +105,7 @@ async fn main() {
     proof_cost(&db, &mut results).await;
     latency::measure(&Db::on(&server).await, &mut results).await;
     keys::measure(&mut results).await;
+    checked::measure(&mut results, false).await;
     results.write();
 }
 
