@@ -9,6 +9,7 @@ import pytest
 from languages.node import application
 from libraries import packaged
 from servers import CLIENTS, TIMEOUT, Postgres, run
+from session import EVERY_GUARD
 
 pytestmark = pytest.mark.unreleased
 slow, on_mysql = pytest.mark.slow, pytest.mark.on_mysql
@@ -38,6 +39,11 @@ def test_no_callback_queue_or_stream_loses_a_claim(installed: Path, postgres: Po
     run_tests("traps.test.mjs", installed, DATABASE_URL=postgres.url("scenarios"), REDIS_PORT=str(redis_ports[0]))
 
 
+@pytest.mark.usefixtures("checked_database")
+def test_node_postgres_enters_each_transaction(installed: Path, postgres: Postgres) -> None:
+    run_tests("enter.test.mjs", installed, DATABASE_URL=postgres.url("checked"))
+
+
 @pytest.mark.parametrize(
     "stack",
     [
@@ -47,14 +53,16 @@ def test_no_callback_queue_or_stream_loses_a_claim(installed: Path, postgres: Po
         *(pytest.param(f"mysql2-{framework}", marks=[on_mysql, slow]) for framework in ["knex", "sequelize", "typeorm"]),
     ],
 )
-def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: Path, stack: str) -> None:
+@pytest.mark.parametrize("guard", EVERY_GUARD)
+def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: Path, stack: str, guard: str) -> None:
+    prefix = "checked_" if guard == "checked" else ""
     if stack.startswith("mysql2"):
-        url = f"mysql://shop@127.0.0.1:{request.getfixturevalue('mysql').port}/shop"
+        url = f"mysql://shop@127.0.0.1:{request.getfixturevalue(prefix + 'mysql').port}/shop"
     else:
-        url = request.getfixturevalue("postgres").url(request.getfixturevalue("database").info.dbname)
+        url = request.getfixturevalue("postgres").url(request.getfixturevalue(f"{prefix}database").info.dbname)
     extra = ["node-extra"] if "typeorm" in stack else []
     installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
-    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack)
+    run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
 
 
 @slow

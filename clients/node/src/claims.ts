@@ -29,6 +29,14 @@ const storage = processWide("scopes", new AsyncLocalStorage<readonly Scope[]>())
 // Under `fencedlock run`, the whole process is inside the lock.
 const PROCESS_CLAIM = process.env.FENCEDLOCK_CLAIM ?? "";
 
+// A Lease's claim ends with its holder's name, which may have the same suffix.
+const CHECKED_CLAIM = /^[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked$/;
+
+/** True if the guard may have no triggers, so that each transaction must call `fencedlock.enter`. */
+export function isChecked(claim: string): boolean {
+  return CHECKED_CLAIM.test(claim);
+}
+
 export function scopes(): readonly Scope[] {
   return storage.getStore() ?? [];
 }

@@ -1,9 +1,10 @@
 // Sends the claim on one client. Start from Connection.enqueue.
 
-import { claimsOf, type Scope } from "./claims";
+import { isChecked, processWide, type Scope } from "./claims";
 import type { Client, QueryConfig } from "./driver";
 import { translate } from "./errors";
-import { plan, setClaim } from "./sql";
+import { ANY_STATEMENT, enter, type Plan, plan, setClaim } from "./sql";
+import { TransactionClaims } from "./transaction";
 
 /** A caller's query, which has not been given to node-postgres yet. */
 export interface Request {
@@ -19,6 +20,11 @@ type TransactionStatus = "I" | "T" | "E";
 const IDLE = "I";
 const OPEN = "T";
 
+type Execute = (sql: string) => Promise<unknown>;
+
+const FIND_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace where n.nspname = 'fencedlock' and p.proname = 'enter'";
+const unguardedWarning = processWide("unguarded-warning", { isLogged: false });
+
 function ignore(): void {}
 
 /**
@@ -29,10 +35,8 @@ export class Connection {
   private status?: TransactionStatus;
   /** The server's word, because quoted text can make the SQL ambiguous. */
   private sawBegin = false;
-  /** Every claim that the open transaction has used. */
-  private readonly transactionClaims = new Set<string>();
-  /** Those with which it began. */
-  private initialClaims: readonly string[] = [];
+  private transaction = new TransactionClaims();
+  private hasEnter = false;
   /** The server also answers ROLLBACK to a rollback to a savepoint, after which the transaction continues. */
   private mayRollBackToSavepoint = false;
   /** The holds that have used the current or last transaction. */
@@ -48,13 +52,14 @@ export class Connection {
   ) {
     client.connection?.on("readyForQuery", (message: { status: TransactionStatus }) => {
       this.status = message.status;
-      if (this.status === IDLE) this.forgetClaims();
+      if (this.status === IDLE) this.transaction = new TransactionClaims();
       this.updateErrorListener();
     });
     client.connection?.on("commandComplete", ({ text }: { text: string }) => {
       this.sawBegin ||= text === "BEGIN" || text === "START TRANSACTION";
+      if (text === "ROLLBACK") this.transaction.setEntered(undefined);
       // With AND CHAIN, the next transaction begins before the connection is idle.
-      if (text === "COMMIT" || (text === "ROLLBACK" && !this.mayRollBackToSavepoint)) this.forgetClaims();
+      if (text === "COMMIT" || (text === "ROLLBACK" && !this.mayRollBackToSavepoint)) this.transaction = new TransactionClaims();
     });
     client.connection?.on("end", () => this.forgetHolds());
   }
@@ -72,11 +77,6 @@ export class Connection {
     }
   }
 
-  private forgetClaims(): void {
-    this.transactionClaims.clear();
-    this.initialClaims = [];
-  }
-
   private forgetHolds(): void {
     for (const scope of this.holds) scope.connections?.delete(this);
     this.holds.clear();
@@ -88,7 +88,7 @@ export class Connection {
 
   /** True if even a query without a claim must go through the queue. */
   get mustEnqueue(): boolean {
-    return this.busy || this.transactionClaims.size > 0;
+    return this.busy || !this.transaction.isEmpty;
   }
 
   async isInTransaction(): Promise<boolean> {
@@ -144,49 +144,80 @@ export class Connection {
     await this.refreshStatus(timeout);
     const text = this.textOf(request.config);
     this.mayRollBackToSavepoint = text === undefined || /\bto\b/i.test(text);
-    if (claims.length === 0) {
+    if (claims.length === 0 && !this.transaction.isCheckedWith(claims)) {
       // Outside a hold, a statement such as COMMIT carries every claim that its transaction has used.
-      if (this.status === OPEN && this.transactionClaims.size > 0) await execute(this.claimStatement([], true));
+      if (this.status === OPEN && !this.transaction.isEmpty) await this.sendClaims(this.transaction.add(claims), ANY_STATEMENT, execute);
       return request.send();
     }
 
-    const { writes, ends } = text === undefined ? { writes: true, ends: false } : plan(text);
+    const statement = text === undefined ? ANY_STATEMENT : plan(text);
     const wasIdle = this.status === IDLE;
-    if (wasIdle && writes) {
-      await this.sendInOwnTransaction(claims, request, execute);
+    if (wasIdle && statement.writes) {
+      await this.sendInOwnTransaction(claims, statement, request, execute);
     } else {
-      // The claim is repeated for each statement, because its hold may differ. A failed transaction accepts only a rollback.
-      // COMMIT runs the deferred triggers of earlier statements, so it keeps their claims too.
-      if (this.status === OPEN) await execute(this.claimStatement(claims, ends));
+      // A failed transaction accepts only a rollback.
+      if (this.status === OPEN) await this.prepareOpenTransaction(claims, statement, execute);
       this.sawBegin = false;
       await request.send();
     }
     // The claim must also cover later statements of this transaction that arrive without it.
-    if ((this.sawBegin || ends) && this.status === OPEN) {
-      if (wasIdle || this.transactionClaims.size === 0) this.initialClaims = claims;
-      await execute(this.claimStatement(claims));
+    if ((this.sawBegin || statement.ends) && this.status === OPEN) {
+      if (wasIdle || this.transaction.isEmpty) this.transaction.begin(claims);
+      await this.sendClaims(this.transaction.add(claims, this.holds), { ...statement, needsEnter: false }, execute);
     }
   }
 
-  /** A statement never replaces the claims with which its transaction began, or those of a running hold: its context may be another request's. */
-  private claimStatement(claims: readonly string[], withEndedHolds = false): string {
-    for (const claim of claims) this.transactionClaims.add(claim);
-    const holds = [...this.holds];
-    const kept = new Set([...this.initialClaims, ...claims, ...claimsOf(holds.filter((scope) => !scope.ended))]);
-    const sent = [...this.transactionClaims].filter((claim) => withEndedHolds || kept.has(claim));
-    for (const scope of holds) scope.wasChecked ||= sent.includes(scope.claim);
-    return setClaim(sent);
+  private async prepareOpenTransaction(claims: readonly string[], statement: Plan, execute: Execute): Promise<void> {
+    // COMMIT runs the deferred triggers of earlier statements, so it keeps their claims too.
+    const carried = this.transaction.add(claims, statement.ends || claims.length === 0 ? undefined : this.holds);
+    try {
+      await this.sendClaims(carried, statement, execute);
+    } catch (error) {
+      // A failed COMMIT ends its transaction, so frameworks return the client to the pool without a rollback.
+      if (statement.commits) await this.rollBack(execute);
+      throw error;
+    }
+  }
+
+  /** Claims for triggers are repeated for each statement. Checked ones are entered before the first statement that needs it, and when they change. */
+  private async sendClaims(claims: readonly string[], { needsEnter, isolation }: Plan, execute: Execute, begin = ""): Promise<void> {
+    const isAnyChecked = claims.some(isChecked);
+    if (isAnyChecked && !begin && (!needsEnter || this.transaction.hasEntered(claims))) return;
+    const mustEnter = isAnyChecked && needsEnter;
+    if (mustEnter && isolation) {
+      await execute(`${begin}set transaction isolation level ${isolation}`);
+      begin = "";
+    }
+    const enters = mustEnter && (await this.findEnter(execute));
+    for (const scope of this.holds) scope.wasChecked ||= claims.includes(scope.claim) && (enters || !isChecked(scope.claim));
+    await execute(begin + (enters ? enter(claims) : setClaim(claims)));
+    if (enters) this.transaction.setEntered(claims);
+  }
+
+  /** A hold may also use a database without a guard, because every pool is instrumented. */
+  private async findEnter(execute: Execute): Promise<boolean> {
+    this.hasEnter ||= ((await execute(FIND_ENTER)) as { rowCount: number }).rowCount > 0;
+    if (!this.hasEnter && !unguardedWarning.isLogged) {
+      unguardedWarning.isLogged = true;
+      console.warn("fencedlock: a hold has used a database without a guard, where its statements are not fenced");
+    }
+    return this.hasEnter;
+  }
+
+  /** If that fails too, no later user of the client may find itself in this transaction. */
+  private async rollBack(execute: Execute): Promise<void> {
+    await execute("rollback").catch(() => void this.client.end(ignore));
   }
 
   /** If the request itself runs BEGIN, the transaction becomes the caller's to end. */
-  private async sendInOwnTransaction(claims: readonly string[], request: Request, execute: (sql: string) => Promise<unknown>): Promise<void> {
+  private async sendInOwnTransaction(claims: readonly string[], statement: Plan, request: Request, execute: Execute): Promise<void> {
     try {
-      await execute(`begin; ${this.claimStatement(claims)}`).finally(() => (this.sawBegin = false));
+      await this.sendClaims(claims, statement, execute, "begin; ").finally(() => (this.sawBegin = false));
+      this.transaction.add(claims);
       await request.send();
       if (!this.sawBegin && this.status !== IDLE) await execute("commit");
     } catch (error) {
-      // If the rollback fails too, no later user of the client may find itself in this transaction.
-      if (!this.sawBegin) await execute("rollback").catch(() => void this.client.end(ignore));
+      if (!this.sawBegin) await this.rollBack(execute);
       throw error;
     }
   }

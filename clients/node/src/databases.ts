@@ -4,7 +4,7 @@ import type { DatabaseAccess } from "./access";
 import type { Client, MySqlConnection } from "./driver";
 import { FencingError } from "./errors";
 import { type Framework, frameworkOf } from "./frameworks";
-import { install } from "./install";
+import { detachMethod, install } from "./install";
 import { Lender } from "./lender";
 import { mysqlAccess } from "./mysql";
 import type { Pool, PostgresJs } from "./pools";
@@ -41,7 +41,10 @@ export function accessOf(database: Database): DatabaseAccess {
 function create(framework: Framework): DatabaseAccess {
   const { driver, keepsContext } = framework;
   const lender = <C>() => new Lender(framework.pool as () => Pool<C>);
-  if (keepsContext) install();
+  if (keepsContext) {
+    install();
+    for (const [owner, name] of framework.poolMethods ?? []) detachMethod(owner, name);
+  }
   if (driver === "pg") return nodePostgresAccess(lender<Client>(), keepsContext);
   if (driver === "postgres.js") return postgresJsAccess(lender<PostgresJs>());
   if (driver === "mysql2") return mysqlAccess(lender<MySqlConnection>());

@@ -72,8 +72,9 @@ export function translate<E>(error: E): E | LostOwnership {
   const refusal = findError(error, isRefusal);
   if (refusal === undefined || error instanceof LostOwnership) return error;
   // Released guards of MySQL distinguish this refusal only by their message.
-  if (refusal.message?.includes("snapshot is older")) {
-    return new StaleSnapshot(`the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: ${refusal.message}`, { cause: error });
-  }
-  return new LostOwnership(refusal.message, { cause: error });
+  return refusal.message?.includes("snapshot is older") ? staleSnapshot(refusal.message, error) : new LostOwnership(refusal.message, { cause: error });
+}
+
+export function staleSnapshot(detail: string, cause: unknown): StaleSnapshot {
+  return new StaleSnapshot(`the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED: ${detail}`, { cause });
 }

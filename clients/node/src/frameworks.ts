@@ -10,6 +10,8 @@ export interface Framework {
   readonly keepsContext: boolean;
   /** It is looked up for each use, because a framework may create or replace its pool later. */
   readonly pool: () => pools.Pool<unknown>;
+  /** The methods, by object, through which its pool opens, prepares and validates connections for whichever request comes next. */
+  readonly poolMethods?: readonly [owner: object | undefined, name: string][];
   /** Calls `check` before each statement, which is not sent if that throws. */
   beforeStatement?(check: (sql: string) => void): void;
 }
@@ -73,6 +75,7 @@ function knex(database: Knex): Framework {
   return {
     ...traitsOf(client.dialect === "postgresql" ? "pg" : client.driverName === "mysql2" ? "mysql2" : client.dialect),
     pool: () => driverPoolOf(client.config.connectionPool) ?? pools.knexPool(client),
+    poolMethods: [[client.pool, "_tryAcquireOrCreate"]],
     beforeStatement: (check) => database.on("query", ({ sql }) => check(sql)),
   };
 }
@@ -85,6 +88,10 @@ function sequelize(database: Sequelize): Framework {
       const { pool } = database.connectionManager;
       return pools.sequelizePool("write" in pool ? pool.write : pool);
     },
+    poolMethods: [
+      [database.connectionManager, "getConnection"],
+      [database.connectionManager, "_connect"],
+    ],
     // The hook beforeQuery does not get the SQL.
     beforeStatement(check) {
       const query = database.query.bind(database);

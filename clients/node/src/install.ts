@@ -17,6 +17,8 @@ export interface Driver {
 const INSTALLED = Symbol.for("fencedlock.installed");
 const NATIVE_CLIENT = "this connection is from pg-native or another driver, and cannot carry the claim: use the JavaScript client of node-postgres";
 const connections = processWide("connections", new WeakMap<Client, Connection>());
+const detached = new WeakSet<object>();
+const instrumentation = processWide("instrumentation", { callsEnter: false });
 
 /**
  * Makes every client of node-postgres send the current claims. `fences()` and `withClaim()` call it, and repeating it does nothing.
@@ -27,6 +29,11 @@ export function install(pg: Driver = require("pg") as Driver): void {
   once(pg.Client.prototype as Client, instrumentClient);
   // pg.Pool only binds pg-pool to a class of client.
   once(Object.getPrototypeOf(pg.Pool.prototype) as Pool, instrumentPool);
+}
+
+/** False if an earlier version of this package has instrumented node-postgres first. It would send a checked claim without checking it. */
+export function callsEnter(): boolean {
+  return instrumentation.callsEnter;
 }
 
 /** Throws unless `client` sends claims and can run a transaction of its own. */
@@ -40,6 +47,22 @@ export async function assertFencedAndIdle(client: Client): Promise<void> {
   if (await connections.get(client)?.isInTransaction()) {
     throw new FencingError("a fence is taken in a transaction of its own, but the pool returned a client with an open one: end each transaction before release()");
   }
+}
+
+/**
+ * Makes a method of a framework's pool run outside every hold, in all instances of its class. Otherwise `enter` would refuse the queries that
+ * prepare a new connection in a former owner's context, and the pool would pass that error to another request.
+ */
+export function detachMethod(owner: object | undefined, name: string): void {
+  if (!owner) return;
+  const prototype = Object.getPrototypeOf(owner) as Record<string, ((this: unknown, ...args: unknown[]) => unknown) | undefined>;
+  const method = prototype[name];
+  if (!method || detached.has(method)) return;
+  const replacement = function (this: unknown, ...args: unknown[]): unknown {
+    return detach(() => method.apply(this, args));
+  };
+  detached.add(replacement);
+  prototype[name] = replacement;
 }
 
 function once<T extends object>(prototype: T, instrument: (prototype: T) => void): void {
@@ -72,6 +95,7 @@ function instrumentPool(prototype: Pool): void {
 
 function instrumentClient(prototype: Client): void {
   const { connect, query, end } = prototype;
+  instrumentation.callsEnter = true;
 
   function connectionOf(client: Client): Connection {
     if (!connections.has(client)) connections.set(client, new Connection(client, query));

@@ -1,17 +1,16 @@
-// The library's statements for MySQL and MariaDB.
+// The library's own statements on MySQL and MariaDB: the guard's procedures, and the test for fencing off.
 
 import { promisify } from "node:util";
-import { type DatabaseAccess, notInTransaction, type Run } from "./access";
+import type { DatabaseAccess } from "./access";
 import type { MySqlConnection } from "./driver";
-import { FencingError, findError } from "./errors";
+import { FencingError, isLostOwnership } from "./errors";
 import type { Lender } from "./lender";
+import { check, enter, literal, removeClaims } from "./mysql-check";
 
 // The schema or the procedure does not exist. A user without privileges on a missing procedure gets the last one.
 const MISSING_ROUTINE: unknown[] = [1049, 1305, 1370];
-const NO_SUCH_SAVEPOINT = 1305;
+const NO_ACCESS_TO_SCHEMA = 1044;
 const IN_TRANSACTION = 1568;
-
-const CLAIMS = "cast(@fencedlock_claim as binary)";
 
 /** It needs SELECT on the guard's tables. */
 const hasNoClosedGuard = (lock: string) => `select count(*) = 0 from fencedlock.guards g left join fencedlock.openings o on o.guard = g.id
@@ -49,6 +48,7 @@ export function mysqlAccess(lender: Lender<MySqlConnection>): DatabaseAccess {
     isMissingRoutine: (error) => MISSING_ROUTINE.includes(numberOf(error)),
     maySkipFence: (name) =>
       lender.lend(async (connection) => {
+        if (await refusesUnissuedClaim(connection, name)) return false;
         const isTrue = async (sql: string) => (await select(connection, sql)) === "1";
         // Most users may not read the guard's tables, or there are none.
         return (await isTrue(hasNoClosedGuard(literal(name))).catch(() => false)) || isTrue(seesNoEnforcingGuard(literal(name)));
@@ -64,9 +64,19 @@ function numberOf(error: unknown): unknown {
   return (error as { errno?: unknown } | null | undefined)?.errno;
 }
 
-/** Unlike an escaped string, it means the same under every sql_mode and character set. */
-function literal(text: string): string {
-  return `_utf8mb4 x'${Buffer.from(text).toString("hex")}'`;
+/** A guard without triggers refuses this claim while it enforces, and does not count that. */
+async function refusesUnissuedClaim(connection: MySqlConnection, name: string): Promise<boolean> {
+  const claims = [`${name}=0@0-0000000000000000-checked`];
+  try {
+    await select(connection, enter(claims));
+    return false;
+  } catch (error) {
+    if (isLostOwnership(error)) return true;
+    if ([...MISSING_ROUTINE, NO_ACCESS_TO_SCHEMA].includes(numberOf(error))) return false;
+    throw error;
+  } finally {
+    await select(connection, removeClaims(claims));
+  }
 }
 
 /** The first value of the result as text, or "" without one. The options override those of the application. */
@@ -75,36 +85,4 @@ async function select(connection: MySqlConnection, sql: string): Promise<string>
   const result = await promisify(connection.query.bind(connection))({ sql, rowsAsArray: true, nestTables: false, typeCast });
   const [value] = [result].flat(3);
   return typeof value === "string" ? value : "";
-}
-
-async function check<T>(run: Run, claims: readonly string[], work: () => T | PromiseLike<T>): Promise<T> {
-  await assertInTransaction(run);
-  const lines = `cast(${literal(claims.join("\n"))} as binary)`;
-  let result: T;
-  try {
-    await run(`set @fencedlock_claim = concat_ws(x'0a', ${CLAIMS}, ${lines})`);
-    result = await work();
-  } catch (error) {
-    // A broken connection must not hide the first error.
-    await removeClaims(run, lines).catch(() => {});
-    throw error;
-  }
-  await removeClaims(run, lines);
-  return result;
-}
-
-/** Through a pool, the claim would be set on one connection and removed from another. */
-async function assertInTransaction(run: Run): Promise<void> {
-  await run("savepoint fencedlock");
-  try {
-    await run("release savepoint fencedlock");
-  } catch (error) {
-    throw findError(error, (link) => link.errno === NO_SUCH_SAVEPOINT) ? notInTransaction(error) : error;
-  }
-}
-
-/** Leaves the claims of a surrounding check. */
-async function removeClaims(run: Run, lines: string): Promise<void> {
-  const [all, own] = [CLAIMS, lines].map((text) => `concat(x'0a', ${text}, x'0a')`);
-  await run(`set @fencedlock_claim = nullif(trim(x'0a' from insert(${all}, locate(${own}, ${all}), length(${own}), x'0a')), x'')`);
 }

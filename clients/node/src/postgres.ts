@@ -1,6 +1,7 @@
 // The library's statements for PostgreSQL.
 
 import { type DatabaseAccess, notInTransaction, type Run } from "./access";
+import { isChecked } from "./claims";
 import type { Client } from "./driver";
 import { findError, sqlstate } from "./errors";
 import { assertFencedAndIdle } from "./install";
@@ -22,10 +23,10 @@ const MISSING_ROUTINE: unknown[] = ["3F000", "42883"];
 const NO_TRANSACTION = "25P01";
 
 // The previous statement's setting is still there only if both ran in one transaction. The claims of earlier checks stay.
-const CHECK = `do $$ declare claims text := current_setting('fencedlock.checking', true); begin
+const applyClaims = (call: string) => `do $$ declare claims text := current_setting('fencedlock.checking', true); begin
   if coalesce(claims, '') = '' then raise 'no transaction is open' using errcode = '${NO_TRANSACTION}'; end if;
   claims := concat_ws(chr(10), nullif(nullif(current_setting('fencedlock.claim', true), ''), claims), claims);
-  perform set_config('fencedlock.claim', claims, true);
+  perform ${call};
 end $$`;
 
 /** A connection of either driver. */
@@ -103,7 +104,7 @@ async function selectInTransaction(session: Session, expression: string, values:
 async function check(run: Run, claims: readonly string[]): Promise<void> {
   await run(`set local fencedlock.checking = ${claimsLiteral(claims)}`);
   try {
-    await run(CHECK);
+    await run(applyClaims(claims.some(isChecked) ? "fencedlock.enter(claims)" : "set_config('fencedlock.claim', claims, true)"));
   } catch (error) {
     throw findError(error, (link) => sqlstate(link) === NO_TRANSACTION) ? notInTransaction(error) : error;
   }

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { DatabaseAccess, Routine } from "./access";
 import { FencingError, sqlstate } from "./errors";
+import { callsEnter } from "./install";
 import type { Held } from "./locks";
 
 const FENCE_MOVED = "FL004";
@@ -21,7 +22,7 @@ export class Protocol {
     let ticket = await this.call("ticket", name);
     return async ({ owned }) => {
       for (;;) {
-        const claim = await this.tryTake("take_key", name, ticket, key);
+        const claim = await this.takeKey(name, ticket, key);
         if (claim !== undefined || !owned) return claim;
         ticket = await this.call("ticket", name);
         if (!(await owned())) return undefined;
@@ -36,6 +37,16 @@ export class Protocol {
 
   async extend(name: string, claim: string): Promise<void> {
     await this.call("extend_key", name, claim);
+  }
+
+  /** Released guards have only `take_key`, which a guard without triggers refuses. */
+  private async takeKey(name: string, ticket: string, key: string): Promise<string | undefined> {
+    try {
+      if (this.access.needsCheck || callsEnter()) return await this.tryTake("take_checked", name, ticket, key);
+    } catch (error) {
+      if (!this.access.isMissingRoutine((error as Error).cause)) throw error;
+    }
+    return this.tryTake("take_key", name, ticket, key);
   }
 
   private async call(routine: Routine, name: string, ...values: string[]): Promise<string> {

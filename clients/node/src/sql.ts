@@ -8,11 +8,24 @@ export interface Plan {
   readonly writes: boolean;
   /** Its last statement commits or rolls back, possibly to a savepoint. */
   readonly ends: boolean;
+  /** Its last statement commits. */
+  readonly commits: boolean;
+  /** With a checked claim, `enter` must precede it. */
+  readonly needsEnter: boolean;
+  /** The isolation level that its first statements set. It must be set before `enter`, which takes the snapshot. */
+  readonly isolation?: string | undefined;
 }
+
+/** For a query whose text is unknown. */
+export const ANY_STATEMENT: Plan = { writes: true, ends: false, commits: false, needsEnter: true };
 
 const BEGIN = /^(begin|start\s+transaction)\b/i;
 const END = /^(commit|end|rollback|abort|prepare\s+transaction)\b/i;
 const TRANSACTION_SETTING = /^(savepoint|release|set\s+(transaction|constraints|local))\b/i;
+const COMMIT = /^(commit|end|prepare)\b/i;
+// These neither read nor write rows. Some must precede the transaction's snapshot, and a former owner must be able to roll back.
+const WITHOUT_ENTER = /^(begin|start|set(?!\s+constraints)|show|lock|savepoint|release|rollback|abort)\b/i;
+const ISOLATION = /^(?:(?:begin|start|set)\b[^;]*;)*?(?:begin|start|set\s+transaction)\b[^;]*\bisolation\s+level\s+(serializable|(?:repeatable|read)\s+\w+)/i;
 // These write no rows, and may be unable to run in a transaction.
 const MAINTENANCE = /^(vacuum|reindex|discard|alter\s+system|(create|drop)\s+((unique\s+)?index|database|tablespace))\b/i;
 // The END of such a function's body looks like a statement.
@@ -29,6 +42,11 @@ export function claimsLiteral(claims: readonly string[]): string {
 /** Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters. */
 export function setClaim(claims: readonly string[]): string {
   return `set local fencedlock.claim = ${claimsLiteral(claims)}`;
+}
+
+/** Sets the claims, and locks the key of each checked one until the transaction ends. It fails unless those are current. */
+export function enter(claims: readonly string[]): string {
+  return `select fencedlock.enter(${claimsLiteral(claims)})`;
 }
 
 function* matchesFrom(pattern: RegExp, sql: string, start: number): Generator<[text: string, end: number]> {
@@ -124,5 +142,11 @@ export function plan(sql: string): Plan {
   }
   const isControl = (statement: string) => [BEGIN, END, TRANSACTION_SETTING].some((pattern) => pattern.test(statement));
   const isMaintenance = statements.length === 1 && MAINTENANCE.test(statements[0]!);
-  return { writes: !isMaintenance && !statements.every(isControl), ends: ending >= 0 };
+  return {
+    writes: !isMaintenance && !statements.every(isControl),
+    ends: ending >= 0,
+    commits: COMMIT.test(statements[ending] ?? ""),
+    needsEnter: !statements.every((statement) => WITHOUT_ENTER.test(statement)),
+    isolation: ISOLATION.exec(statements.join(";"))?.[1],
+  };
 }

@@ -1,4 +1,4 @@
-// What `check` must do with each driver. test_node.py provides the database, and names one of stacks.mjs in STACK.
+// What `check` must do with each driver. test_node.py provides the database, names one of stacks.mjs in STACK, and the kind of guard in GUARD.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { after, afterEach, beforeEach, test } from "node:test";
@@ -11,6 +11,7 @@ import { sharedTurn, underTraffic } from "./traffic.mjs";
 
 const url = process.env.DATABASE_URL;
 const isMySql = url.startsWith("mysql:");
+const isChecked = process.env.GUARD === "checked";
 const REPORT = "test/report";
 const free = () => () => {};
 
@@ -94,6 +95,8 @@ test("holds inside transactions do not wait for the pool that those occupy", asy
 });
 
 test("a second check keeps the claim of the first", async () => {
+  // At REPEATABLE READ, the first check could have started a snapshot.
+  if (isMySql) await stack.run(stack.database, "set session transaction isolation level read committed");
   const [outer, inner] = await hold((first) =>
     stack.transaction((transaction) =>
       first.check(runIn(transaction), async () => {
@@ -136,6 +139,58 @@ test("with fencing off, check sends nothing, and the test helper fails it", asyn
   assert.equal(await holdOff(({ check }) => check(assert.fail, () => 7)), 7);
   await loseOwnership("test/unguarded", () => assert.rejects(holdOff(({ check }) => check(assert.fail, assert.fail)), LostOwnership));
 });
+
+if (isChecked) {
+  const waitingTakes = isMySql
+    ? "show global status where variable_name = 'Innodb_row_lock_current_waits' and value > 0"
+    : "select 1 from pg_stat_activity where wait_event_type = 'Lock' and query like '%take_checked%'";
+
+  test("a take waits for a checked transaction that has not written yet", async () => {
+    let take;
+    const work = async (transaction) => {
+      let isTaken = false;
+      take = takeOver().finally(() => (isTaken = true));
+      while ((await query(waitingTakes)).length === 0) assert.equal(isTaken, false);
+      await insert("last", transaction);
+    };
+    const claim = await hold(({ check, claim }) => stack.transaction((transaction) => check(runIn(transaction), () => work(transaction))).then(() => claim));
+    await take;
+    assert.match(claim, /-checked$/);
+    assert.deepEqual(await rows(), [["last", claim]]);
+  });
+
+  test("a transaction whose refusal is ignored commits nothing", async () => {
+    const work = ({ check }) => async (transaction) => {
+      await insert("before", transaction);
+      await assert.rejects(check(runIn(transaction), assert.fail), LostOwnership);
+      await assert.rejects(async () => await insert("after", transaction), /transaction is aborted|read only transaction/i);
+    };
+    // Some drivers report that the commit has become a rollback.
+    await hold((held) => takeOver().then(() => stack.transaction(work(held)))).catch((error) => assert.ok(!(error instanceof assert.AssertionError), error));
+    await insert("web");
+    assert.deepEqual(await rows(), [["web", ""]]);
+  });
+}
+
+if (isChecked && isMySql) {
+  test("a statement that ends the transaction inside a check is reported", async () => {
+    const work = ({ check }) => stack.transaction((transaction) => check(runIn(transaction), () => stack.run(transaction, "drop table if exists missing")));
+    await assert.rejects(hold(work), { name: "FencingError", message: /ended inside check/ });
+    await insert("web");
+    assert.deepEqual(await rows(), [["web", ""]]);
+  });
+
+  test("a hold may check a transaction twice, and at READ COMMITTED also one that read before it", async () => {
+    const write = ({ check }, transaction) => check(runIn(transaction), () => insert("owner", transaction));
+    await stack.transaction((transaction) => hold((held) => write(held, transaction).then(() => write(held, transaction))));
+    await stack.run(stack.database, "set session transaction isolation level read committed");
+    await stack.transaction(async (transaction) => {
+      await stack.run(transaction, "select count(*) from items");
+      await hold((held) => write(held, transaction));
+    });
+    assert.equal((await rows()).length, 3);
+  });
+}
 
 if (isMySql) {
   test("a check without the work is rejected, and so is an ordered token", async () => {
