@@ -2,62 +2,37 @@ package fencedlock
 
 import (
 	"context"
-	"os"
-	"slices"
-	"strings"
-	"sync/atomic"
+
+	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/loss"
 )
-
-// Under `fencedlock run`, the whole process is inside the lock.
-var processClaim = os.Getenv("FENCEDLOCK_CLAIM")
-
-// scope is a claim in use. A context keeps it after its hold has ended, so that the late writes of a goroutine are checked too.
-type scope struct {
-	claim     string
-	name, key string
-	// fences is nil for a claim that was obtained elsewhere.
-	fences *Fences
-	ended  atomic.Bool
-}
-
-type scopesKey struct{}
-
-func scopes(ctx context.Context) []*scope {
-	all, _ := ctx.Value(scopesKey{}).([]*scope)
-	return all
-}
-
-func (s *scope) isFor(name, key string) bool {
-	return s.fences != nil && s.name == name && s.key == key
-}
-
-// with adds s to the context. A hold replaces an earlier one for the same key.
-func (s *scope) with(ctx context.Context) context.Context {
-	others := slices.DeleteFunc(slices.Clone(scopes(ctx)), func(other *scope) bool { return other.isFor(s.name, s.key) })
-	return context.WithValue(ctx, scopesKey{}, append(others, s))
-}
 
 // WithClaim adds claims that were obtained elsewhere, one per line, to the statements that run with the returned context.
 func WithClaim(ctx context.Context, claims string) context.Context {
-	for claim := range strings.SplitSeq(claims, "\n") {
-		ctx = (&scope{claim: claim}).with(ctx)
-	}
-	return ctx
+	return hold.With(ctx, hold.Parse(claims)...)
 }
 
 // Claims returns the claims of the process and of the contexts, one per line.
 func Claims(contexts ...context.Context) string {
-	var lines []string
-	add := func(claim string) {
-		if claim != "" && !slices.Contains(lines, claim) {
-			lines = append(lines, claim)
-		}
-	}
-	add(processClaim)
+	holds := hold.Of(context.Background())
 	for _, ctx := range contexts {
-		for _, s := range scopes(ctx) {
-			add(s.claim)
+		holds = holds.Union(hold.Of(ctx))
+	}
+	return holds.Claims()
+}
+
+// Extend restarts the keyRetention of each key that ctx holds, or returns ErrLostOwnership. It does not extend the application's lock.
+func Extend(ctx context.Context) error {
+	holds := hold.Of(ctx)
+	if err := loss.Refuse(holds); err != nil {
+		return err
+	}
+	for _, h := range holds {
+		if h.Extend != nil {
+			if err := h.Extend(ctx); err != nil {
+				return err
+			}
 		}
 	}
-	return strings.Join(lines, "\n")
+	return nil
 }

@@ -11,13 +11,15 @@ package fencedlock
 import (
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
-	"fencedlock.dev/clients/go/internal/loss"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/transaction"
 )
@@ -30,50 +32,62 @@ var (
 	ErrStaleSnapshot = postgres.ErrStaleSnapshot
 	// ErrNotAcquired means that the application's lock is busy, so no work has begun.
 	ErrNotAcquired = errors.New("fencedlock: the lock is held by another worker")
+
+	errAborted = errors.New("fencedlock: the work did not return")
 )
 
 const releaseTimeout = 10 * time.Second
-
-// Lock is a lock without a fencing token.
-//
-// If it also has the method Owned(context.Context) (bool, error), a contended take is repeated without releasing it.
-type Lock interface {
-	// Acquire returns ErrNotAcquired if the lock is busy.
-	Acquire(ctx context.Context) error
-	Release(ctx context.Context) error
-}
-
-// OrderedLock is a lock whose service issues increasing tokens.
-type OrderedLock interface {
-	// Acquire returns ErrNotAcquired if the lock is busy.
-	Acquire(ctx context.Context) (token int64, err error)
-	Release(ctx context.Context) error
-}
 
 // Query runs a statement of PostgreSQL, or its equivalent, in a transaction of its own at READ COMMITTED, commits, and returns the statement's value.
 type Query func(ctx context.Context, statement string, args ...any) (string, error)
 
 // Fences takes the fences of one database. It is safe for concurrent use.
 type Fences struct {
-	run     Query
-	holder  string
-	fencing Fencing
+	run           Query
+	check         transaction.Checker
+	holder        string
+	fencing       Fencing
+	requiresCheck bool
 }
 
-// New is for database integrations. Applications get their Fences from package fencedpgx, fencedsql or fencedmysql.
-func New(query Query) *Fences {
+// New is for integrations with PostgreSQL. Applications get their Fences from package fencedpgx, fencedsql or fencedmysql.
+func New(query Query) *Fences { return NewWithChecker(query, postgres.Check) }
+
+// NewWithChecker is like New, for this module's integrations with other databases.
+func NewWithChecker(query Query, check transaction.Checker) *Fences {
 	host, _ := os.Hostname()
-	return &Fences{run: query, holder: host + "_" + rand.Text()}
+	var random [16]byte
+	if _, err := rand.Read(random[:]); err != nil {
+		panic(err)
+	}
+	return &Fences{run: query, check: check, holder: host + "_" + hex.EncodeToString(random[:])}
 }
 
 // Hold acquires lock, takes the fence of key under the FencedLock name (namespace/name), and calls work once. The statements that run with
 // work's context carry the claim. The key of a lock without keys is "".
 //
-// If ctx comes from a running Hold of the same key, work keeps that claim, even one that is no longer current.
+// If ctx comes from a running hold of the same key, work keeps that claim, even one that is no longer current.
 //
 // If the lock cannot be released, Hold returns the lock's error only if work succeeded and a transaction that it used is still open: roll that back.
 func (f *Fences) Hold(ctx context.Context, name, key string, lock Lock, work func(context.Context) error) error {
-	return f.hold(ctx, name, key, lock.Acquire, lock.Release, work, func() (string, error) {
+	ctx, release, err := f.Acquire(ctx, name, key, lock)
+	if err != nil {
+		return err
+	}
+	return runUntil(ctx, work, release)
+}
+
+// Acquire is like Hold, for code that locks and defers the unlock. The hold lasts until release is called.
+//
+//	ctx, release, err := fences.Acquire(ctx, "prod/report", id, fencedlock.LockFuncs(mutex.Lock, mutex.Unlock))
+//	if err != nil {
+//		return err
+//	}
+//	defer release(&err)
+//
+// release takes the work's error, and replaces it with what Hold would return. With nil, it only logs. Calling it again does nothing.
+func (f *Fences) Acquire(ctx context.Context, name, key string, lock Lock) (held context.Context, release func(*error), err error) {
+	return f.acquire(ctx, name, key, lock.Acquire, lock.Release, func() (string, error) {
 		// Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
 		ticket, err := f.query(ctx, postgres.Ticket, name)
 		for err == nil {
@@ -81,22 +95,22 @@ func (f *Fences) Hold(ctx context.Context, name, key string, lock Lock, work fun
 				break
 			}
 			var claim string
-			if claim, ticket, err = f.takeKey(ctx, name, key, ticket, lock); claim != "" {
+			if claim, ticket, err = f.takeWhileOwned(ctx, name, key, ticket, lock); claim != "" {
 				return claim, nil
 			}
-			release(ctx, lock.Release)
+			_ = releaseLock(ctx, lock.Release)
 		}
 		return "", err
 	})
 }
 
-// takeKey returns the claim or, if the lock has to be acquired again, a new ticket.
-func (f *Fences) takeKey(ctx context.Context, name, key, ticket string, lock Lock) (claim, next string, err error) {
+// takeWhileOwned returns the claim or, if the lock has to be acquired again, a new ticket.
+func (f *Fences) takeWhileOwned(ctx context.Context, name, key, ticket string, lock Lock) (claim, next string, err error) {
 	checker, canCheck := lock.(interface {
 		Owned(context.Context) (bool, error)
 	})
 	for {
-		if claim, err = f.query(ctx, postgres.TakeKey, name, ticket, key); postgres.State(err) != postgres.FenceMoved {
+		if claim, err = f.take(ctx, name, key, ticket); postgres.State(err) != postgres.FenceMoved {
 			return claim, "", err
 		}
 		if ticket, err = f.query(ctx, postgres.Ticket, name); err != nil || !canCheck {
@@ -108,13 +122,17 @@ func (f *Fences) takeKey(ctx context.Context, name, key, ticket string, lock Loc
 	}
 }
 
+func (f *Fences) take(ctx context.Context, name, key, ticket string) (claim string, err error) {
+	return f.query(ctx, postgres.TakeKey, name, ticket, key)
+}
+
 // HoldOrdered is like Hold, and presents the lock's own token to the fence.
 func (f *Fences) HoldOrdered(ctx context.Context, name string, lock OrderedLock, work func(context.Context) error) error {
 	acquire := func(ctx context.Context) error {
 		_, err := lock.Acquire(ctx)
 		return err
 	}
-	return f.hold(ctx, name, "", acquire, lock.Release, work, func() (string, error) {
+	held, release, err := f.acquire(ctx, name, "", acquire, lock.Release, func() (string, error) {
 		for {
 			floor, err := f.query(ctx, postgres.Floor, name)
 			if err != nil {
@@ -128,66 +146,91 @@ func (f *Fences) HoldOrdered(ctx context.Context, name string, lock OrderedLock,
 			if err == nil {
 				return claim, nil
 			}
-			release(ctx, lock.Release)
+			_ = releaseLock(ctx, lock.Release)
 			if postgres.State(err) != postgres.FenceMoved {
 				return "", err
 			}
 		}
 	})
-}
-
-// Extend restarts the keyRetention of each key that ctx holds, or returns ErrLostOwnership. It does not extend the application's lock.
-func Extend(ctx context.Context) error {
-	if err := loss.Refuse(ctx); err != nil {
+	if err != nil {
 		return err
 	}
-	for _, s := range scopes(ctx) {
-		// The fence of a lock without keys never expires, and a hold with fencing off has none.
-		if s.key != "" && s.claim != "" {
-			if _, err := s.fences.query(ctx, postgres.ExtendKey, s.name, s.claim); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return runUntil(held, work, release)
 }
 
-func (f *Fences) hold(ctx context.Context, name, key string, acquire, unlock, work func(context.Context) error, take func() (string, error)) (err error) {
-	for _, s := range scopes(ctx) {
-		if s.isFor(name, key) && !s.ended.Load() {
-			return postgres.Classify(work(ctx))
-		}
+// acquire calls lockAndTake, or with fencing off only lock. After an error, its other results are still safe to use.
+func (f *Fences) acquire(
+	ctx context.Context, name, key string, lock, unlock func(context.Context) error, lockAndTake func() (string, error),
+) (context.Context, func(*error), error) {
+	if isHeld(ctx, name, key) {
+		return ctx, classify, nil
 	}
 	var claim string
 	skips, err := f.skipsFence(ctx, name)
 	if skips {
-		err = acquire(ctx)
+		err = lock(ctx)
 	} else if err == nil {
-		claim, err = take()
+		claim, err = lockAndTake()
 	}
 	if err != nil {
-		return err
+		return ctx, classify, err
 	}
-	held := &scope{claim: claim, name: name, key: key, fences: f}
-	var used transaction.Hold
-	mustReport := false
-	defer func() {
-		held.ended.Store(true)
-		if mustReport {
-			err = tryRelease(ctx, unlock)
-		} else {
-			release(ctx, unlock)
+	held, release := f.begin(ctx, name, key, claim, unlock)
+	return held, release, nil
+}
+
+func isHeld(ctx context.Context, name, key string) bool {
+	return slices.ContainsFunc(hold.Of(ctx), func(h *hold.Hold) bool { return h.IsFor(name, key) && !h.IsEnded.Load() })
+}
+
+// begin returns the context of a new hold, and the function that ends it.
+func (f *Fences) begin(ctx context.Context, name, key, claim string, unlock func(context.Context) error) (context.Context, func(*error)) {
+	held := &hold.Hold{Claim: claim, Name: name, Key: key}
+	// The fence of a lock without keys never expires, and a hold with fencing off has none.
+	if key != "" && claim != "" {
+		held.Extend = func(ctx context.Context) error {
+			_, err := f.query(ctx, postgres.ExtendKey, name, claim)
+			return err
 		}
-	}()
-	err = work(transaction.Enter(loss.Enter(held.with(ctx), name, key), &used))
-	// The lock's error makes the caller roll back. The guard cannot replace that if it only observes, or if the successor takes no fence.
-	mustReport = err == nil && used.IsUncommitted()
-	return postgres.Classify(err)
+	}
+	return hold.With(ctx, held), func(err *error) {
+		if held.IsEnded.Swap(true) {
+			return
+		}
+		if err == nil {
+			err = new(error)
+		}
+		isUncommitted := held.OpenTransactions.Load() > 0
+		releaseErr := releaseLock(ctx, unlock)
+		switch {
+		case *err != nil:
+			classify(err)
+		case releaseErr != nil && isUncommitted:
+			// The lock's error makes the caller roll back. The guard cannot replace that if it only observes, or if the successor takes no fence.
+			// Work that has been committed must not fail because its lock has expired.
+			*err = releaseErr
+		default:
+			*err = f.reportUnused(ctx, held)
+		}
+	}
+}
+
+// runUntil calls work, and then end with its error, even if it panics.
+func runUntil(ctx context.Context, work func(context.Context) error, end func(*error)) (err error) {
+	err = errAborted
+	defer end(&err)
+	return work(ctx)
+}
+
+func classify(err *error) {
+	if err != nil {
+		*err = postgres.Classify(*err)
+	}
 }
 
 func (f *Fences) query(ctx context.Context, statement, name string, args ...any) (string, error) {
 	// A take is not a write of the enclosing holds.
-	value, err := f.run(loss.WithHoldsOf(ctx), statement, append([]any{name}, args...)...)
+	value, err := f.run(hold.Without(ctx), statement, append([]any{name}, args...)...)
 	if state := postgres.State(err); state == postgres.NoSchema || state == postgres.NoFunction {
 		return "", fmt.Errorf("fencedlock: this database has no guard for %s: apply its WriteBoundary, and wait for GuardInstalled. %s: %w",
 			name, postgres.OffHint, err)
@@ -199,15 +242,13 @@ func (f *Fences) query(ctx context.Context, statement, name string, args ...any)
 	return value, nil
 }
 
-// release only logs a failure. An expired lock cannot be released, which must not fail work that has been committed.
-func release(ctx context.Context, unlock func(context.Context) error) {
-	if err := tryRelease(ctx, unlock); err != nil {
-		slog.WarnContext(ctx, "fencedlock: the lock was not released", "error", err)
-	}
-}
-
-func tryRelease(ctx context.Context, unlock func(context.Context) error) error {
+// releaseLock logs a failure, and returns it.
+func releaseLock(ctx context.Context, unlock func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	return unlock(ctx)
+	err := unlock(ctx)
+	if err != nil {
+		slog.WarnContext(ctx, "fencedlock: the lock was not released", "error", err)
+	}
+	return err
 }

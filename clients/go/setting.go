@@ -1,7 +1,6 @@
 package fencedlock
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -35,8 +34,11 @@ func (f *Fences) WithFencing(fencing Fencing) *Fences {
 
 // skipsFence reports whether a hold acquires only the application's lock.
 func (f *Fences) skipsFence(ctx context.Context, name string) (bool, error) {
-	fencing := cmp.Or(Fencing(os.Getenv("FENCEDLOCK_FENCING")), f.fencing, On)
-	if fencing == On {
+	fencing := Fencing(os.Getenv("FENCEDLOCK_FENCING"))
+	if fencing == "" {
+		fencing = f.fencing
+	}
+	if fencing == "" || fencing == On {
 		return false, nil
 	}
 	if fencing != Off {

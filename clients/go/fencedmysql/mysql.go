@@ -1,15 +1,13 @@
 // Package fencedmysql sends the claims of a context with each statement of database/sql to MySQL or MariaDB.
 //
-// Use the methods that take a context. The others carry a claim only in a transaction that was begun with one.
+// Use the methods that take a context. The others carry a claim only in a transaction that began with one, or has run a statement with one.
 package fencedmysql
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"fmt"
 	"regexp"
 
 	"github.com/go-sql-driver/mysql"
@@ -42,119 +40,37 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 		return db, fences
 	}
 	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session { return &session{conn: conn, isKnown: true} })
-	return db, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
-		if statement == postgres.MaySkipFence {
-			return maySkipFence(ctx, db, args)
-		}
-		call, ok := procedures[statement]
-		if !ok {
-			return "", errors.New("fencedlock: MySQL does not support ordered tokens: use Hold with `epochs: Database`")
-		}
-		if statement == postgres.ExtendKey {
-			_, err = db.ExecContext(ctx, call, args...)
-		} else {
-			err = db.QueryRowContext(ctx, call, args...).Scan(&value)
-		}
-		return value, withState(err)
-	})
-}
-
-// session makes the claim and a refusal last as long as the transaction. In MySQL the claim outlives it, and a refusal undoes only the statement.
-//
-// It is below the pool, so the next user of the connection passes here too.
-type session struct {
-	conn sqldriver.Conn
-	// variable is the value of @fencedlock_claim, if isKnown. The driver never reconnects a connection.
-	variable string
-	isKnown  bool
-	// isMarked tells whether variable was also marked as fresh.
-	isMarked bool
-	// These three describe the open transaction.
-	mayHaveSnapshot bool
-	claims          string
-	refusal         error
-}
-
-func (s *session) Claim(ctx context.Context, claims, query string, inTransaction bool) (func(error) error, error) {
-	if s.refusal != nil {
-		return nil, s.refusal
-	}
-	if inTransaction {
-		claims = cmp.Or(claims, s.claims)
-		s.claims = claims
-	}
-	if err := s.set(ctx, claims, inTransaction); err != nil {
-		return nil, err
-	}
-	s.mayHaveSnapshot = inTransaction && (s.mayHaveSnapshot || !withoutSnapshot.MatchString(query))
-	return func(err error) error {
-		refusal := postgres.Classify(withState(err))
-		if !errors.Is(refusal, fencedlock.ErrLostOwnership) {
+	return db.Pool, fencedlock.NewWithChecker(func(ctx context.Context, statement string, args ...any) (value string, err error) {
+		err = db.Borrow(ctx, func(conn *sql.Conn) error {
+			value, err = query(ctx, conn, statement, args)
 			return err
-		}
-		if inTransaction {
-			s.refusal = fmt.Errorf("fencedlock: this transaction was refused, and accepts only Rollback: %w", refusal)
-		}
-		// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
-		_, _ = s.conn.ExecContext(context.WithoutCancel(ctx), "rollback", nil)
+		})
+		return value, err
+	}, check)
+}
+
+func query(ctx context.Context, conn *sql.Conn, statement string, args []any) (value string, err error) {
+	if statement == postgres.MaySkipFence {
+		return maySkipFence(ctx, conn, args)
+	}
+	call, ok := procedures[statement]
+	if !ok {
+		return "", errors.New("fencedlock: MySQL does not support ordered tokens: use Hold with `epochs: Database`")
+	}
+	if statement == postgres.ExtendKey {
+		_, err = conn.ExecContext(ctx, call, args...)
+	} else {
+		err = conn.QueryRowContext(ctx, call, args...).Scan(&value)
+	}
+	return value, withState(err)
+}
+
+// refusalIn returns err as ErrLostOwnership if it is a guard's refusal, and otherwise nil.
+func refusalIn(err error) error {
+	if refusal := postgres.Classify(withState(err)); errors.Is(refusal, fencedlock.ErrLostOwnership) {
 		return refusal
-	}, nil
-}
-
-// A claim is fresh if the session has no snapshot that is older. The guard must check any other claim with a read, which starts the snapshot.
-const (
-	markFresh = ", @fencedlock_fresh_claim = %s"
-	// SQL text may have begun a transaction. MariaDB tells whether one is open. In an open one, MySQL rejects the whole statement with
-	// errInTransaction because of its last assignment, which changes nothing.
-	markFreshIfIdle = ", @fencedlock_fresh_claim = if(false /*M! or not @@in_transaction */ /*!80000 or true */, %s, @fencedlock_fresh_claim)" +
-		" /*!80000 , session_track_gtids = @@session.session_track_gtids */"
-	errInTransaction = 1766
-)
-
-var withoutSnapshot = regexp.MustCompile(`(?i)^\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*$`)
-
-func (s *session) set(ctx context.Context, claims string, inTransaction bool) error {
-	mayMark := claims != "" && !s.mayHaveSnapshot
-	if s.isKnown && s.variable == claims && (s.isMarked || !mayMark) {
-		return nil
 	}
-	value := "null"
-	if claims != "" {
-		// Hexadecimal depends on neither the character set nor the SQL mode.
-		value = fmt.Sprintf("x'%x'", claims)
-	}
-	statement, mark := "set @fencedlock_claim = "+value, ""
-	if mayMark && inTransaction {
-		mark = fmt.Sprintf(markFresh, value)
-	} else if mayMark {
-		mark = fmt.Sprintf(markFreshIfIdle, value)
-	}
-	_, err := s.conn.ExecContext(ctx, statement+mark, nil)
-	if server := new(mysql.MySQLError); errors.As(err, &server) && server.Number == errInTransaction {
-		_, err = s.conn.ExecContext(ctx, statement, nil)
-	}
-	s.variable, s.isKnown, s.isMarked = claims, err == nil, mayMark
-	return err
-}
-
-// ResetSession does not rely on the driver to either keep or remove a claim.
-func (s *session) ResetSession(ctx context.Context) error {
-	s.isKnown = s.isKnown && s.variable == ""
-	return s.conn.ResetSession(ctx)
-}
-
-func (s *session) Commit(tx driver.Tx) error {
-	if s.refusal != nil {
-		refusal := s.refusal
-		return errors.Join(refusal, s.Rollback(tx))
-	}
-	s.claims, s.mayHaveSnapshot = "", false
-	return tx.Commit()
-}
-
-func (s *session) Rollback(tx driver.Tx) error {
-	s.claims, s.refusal, s.mayHaveSnapshot = "", nil, false
-	return tx.Rollback()
+	return nil
 }
 
 var fences = regexp.MustCompile(`'(key_)?fences'`)

@@ -27,12 +27,12 @@ const seesNoEnforcingGuard = `select not exists (
        where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))`
 
 // maySkipFence stands for postgres.MaySkipFence.
-func maySkipFence(ctx context.Context, db *sql.DB, args []any) (string, error) {
+func maySkipFence(ctx context.Context, conn *sql.Conn, args []any) (string, error) {
 	var answer bool
 	// Most users may not read the guard's tables, or there are none.
-	err := db.QueryRowContext(ctx, hasNoClosedGuard, args...).Scan(&answer)
+	err := conn.QueryRowContext(ctx, hasNoClosedGuard, args...).Scan(&answer)
 	if err != nil || !answer {
-		err = db.QueryRowContext(ctx, seesNoEnforcingGuard, args...).Scan(&answer)
+		err = conn.QueryRowContext(ctx, seesNoEnforcingGuard, args...).Scan(&answer)
 	}
 	return strconv.FormatBool(answer), err
 }

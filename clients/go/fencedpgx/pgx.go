@@ -3,11 +3,13 @@ package fencedpgx
 
 import (
 	"context"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/loss"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/transaction"
@@ -36,13 +38,8 @@ type DB struct {
 
 // Wrap fences the statements that run through the result. Those that run on pool itself carry no claim.
 func Wrap(pool Pool) *DB {
-	query := func(ctx context.Context, statement string, args ...any) (value string, err error) {
-		err = pgx.BeginTxFunc(ctx, pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-			return tx.QueryRow(ctx, statement, args...).Scan(&value)
-		})
-		return value, err
-	}
-	return &DB{statements{pool: pool, begun: context.Background()}, fencedlock.New(query)}
+	calls := &takes{pool: pool}
+	return &DB{statements{pool: pool}, fencedlock.New(calls.query)}
 }
 
 // Fences returns the fences of this database.
@@ -51,7 +48,7 @@ func (db *DB) Fences() *fencedlock.Fences { return db.fences }
 // Begin starts a transaction with the default options.
 func (db *DB) Begin(ctx context.Context) (pgx.Tx, error) { return db.BeginTx(ctx, pgx.TxOptions{}) }
 
-// BeginTx starts a transaction. Its statements carry the claims of ctx and those of their own context.
+// BeginTx starts a transaction. It keeps the claims of ctx and those of its statements' contexts until it ends.
 func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error) {
 	inner, err := db.pool.BeginTx(ctx, options)
 	if err != nil {
@@ -63,44 +60,40 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 // statements runs either on a pool or in a transaction.
 type statements struct {
 	pool Pool
-	tx   pgx.Tx
-	// begun is the context in which tx began.
-	begun context.Context
+	// These three are nil on a pool.
+	tx    pgx.Tx
 	state *transaction.State
+	open  *postgres.Transaction
 }
 
-// claim returns where to run the queries, and the function that takes their outcome. On a pool it opens a transaction, which that function ends.
+// claim returns where to run the queries, and the function that takes their outcome. That is nil without claims, where the results stay pgx's.
 func (s statements) claim(ctx context.Context, queries ...string) (Querier, func(error) error, error) {
-	var set string
-	claims := fencedlock.Claims(s.begun, ctx)
-	if s.tx != nil {
-		claims = s.state.Use(claims, s.begun, ctx)
-	}
+	holds := s.state.Use(ctx)
 	for _, query := range queries {
-		if err := loss.RefuseWrite(query, s.begun, ctx); err != nil {
+		if err := loss.RefuseWrite(query, holds); err != nil {
 			return nil, nil, err
 		}
-		statement, err := postgres.ClaimStatement(claims, query)
-		if err != nil {
-			return nil, nil, err
-		}
-		set = max(set, statement)
 	}
-	if s.tx != nil {
-		// Repeated each time, because a rollback to a savepoint can undo it. A failed transaction accepts only a rollback.
-		if set != "" {
-			if _, err := s.tx.Exec(ctx, set); err != nil && postgres.State(err) != postgres.FailedTransaction {
-				return nil, nil, err
-			}
-		}
-		return s.tx, postgres.Classify, nil
+	switch isClaimed := holds.Claims() != ""; {
+	case isClaimed && s.tx != nil:
+		return s.tx, postgres.Classify, s.open.Before(holds, queries, runner(ctx, s.tx))
+	case isClaimed:
+		return s.claimInOwnTransaction(ctx, holds, queries)
+	case s.tx != nil:
+		return s.tx, nil, nil
 	}
-	if set == "" {
-		return s.pool, postgres.Classify, nil
-	}
-	own, err := s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + set})
-	if err != nil {
-		return nil, nil, err
+	return s.pool, nil, nil
+}
+
+func (s statements) claimInOwnTransaction(ctx context.Context, holds hold.Set, queries []string) (Querier, func(error) error, error) {
+	var own pgx.Tx
+	var open postgres.Transaction
+	err := open.Before(holds, queries, func(statement string) (err error) {
+		own, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + statement})
+		return err
+	})
+	if err != nil || own == nil {
+		return s.pool, postgres.Classify, err
 	}
 	return own, func(err error) error {
 		if err != nil {
@@ -108,8 +101,26 @@ func (s statements) claim(ctx context.Context, queries ...string) (Querier, func
 			_ = own.Rollback(ctx)
 			return postgres.Classify(err)
 		}
-		return postgres.Classify(own.Commit(ctx))
+		return commit(ctx, own, &open, holds)
 	}, nil
+}
+
+func runner(ctx context.Context, tx pgx.Tx) func(string) error {
+	return func(statement string) error {
+		_, err := tx.Exec(ctx, statement)
+		return err
+	}
+}
+
+func commit(ctx context.Context, tx pgx.Tx, open *postgres.Transaction, holds hold.Set) error {
+	if holds.Claims() == "" {
+		return tx.Commit(ctx)
+	}
+	if err := open.BeforeCommit(holds, runner(ctx, tx)); err != nil {
+		_ = tx.Rollback(ctx)
+		return err
+	}
+	return postgres.Classify(tx.Commit(ctx))
 }
 
 // Exec is like pgx's.
@@ -119,7 +130,10 @@ func (s statements) Exec(ctx context.Context, sql string, args ...any) (pgconn.C
 		return pgconn.CommandTag{}, err
 	}
 	tag, err := target.Exec(ctx, sql, args...)
-	return tag, finish(err)
+	if finish != nil {
+		err = finish(err)
+	}
+	return tag, err
 }
 
 // Query is like pgx's. Outside a transaction, a claimed write commits when the rows are closed: check their Err.
@@ -127,6 +141,9 @@ func (s statements) Query(ctx context.Context, sql string, args ...any) (pgx.Row
 	target, finish, err := s.claim(ctx, sql)
 	if err != nil {
 		return failedRows{err: err}, err
+	}
+	if finish == nil {
+		return target.Query(ctx, sql, args...)
 	}
 	inner, err := target.Query(ctx, sql, args...)
 	if err != nil {
@@ -138,8 +155,18 @@ func (s statements) Query(ctx context.Context, sql string, args ...any) (pgx.Row
 
 // QueryRow is like pgx's.
 func (s statements) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
-	result, _ := s.Query(ctx, sql, args...)
-	return row{result}
+	target, finish, err := s.claim(ctx, sql)
+	if err != nil {
+		return failedRows{err: err}
+	}
+	if finish == nil {
+		return target.QueryRow(ctx, sql, args...)
+	}
+	inner, err := target.Query(ctx, sql, args...)
+	if err != nil {
+		return failedRows{err: finish(err)}
+	}
+	return row{&rows{Rows: inner, finish: finish}}
 }
 
 // SendBatch is like pgx's. Outside a transaction, a claimed batch commits in Close.
@@ -152,6 +179,9 @@ func (s statements) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchRe
 	if err != nil {
 		return &batchResults{err: err}
 	}
+	if finish == nil {
+		return wrapBegunTx(ctx, target.SendBatch(ctx, batch))
+	}
 	return &batchResults{inner: target.SendBatch(ctx, batch), finish: finish}
 }
 
@@ -162,7 +192,10 @@ func (s statements) CopyFrom(ctx context.Context, table pgx.Identifier, columns 
 		return 0, err
 	}
 	count, err := target.CopyFrom(ctx, table, columns, source)
-	return count, finish(err)
+	if finish != nil {
+		err = finish(err)
+	}
+	return count, err
 }
 
 // unfenced puts the methods of a pgx.Tx one level below those of statements, which therefore take precedence in tx.
@@ -174,8 +207,8 @@ type tx struct {
 	isSavepoint bool
 }
 
-func newTx(begun context.Context, inner pgx.Tx) pgx.Tx {
-	return tx{statements{tx: inner, begun: begun, state: &transaction.State{}}, unfenced{inner}, false}
+func newTx(ctx context.Context, inner pgx.Tx) pgx.Tx {
+	return tx{statements{tx: inner, state: transaction.Begin(ctx), open: &postgres.Transaction{}}, unfenced{inner}, false}
 }
 
 // Begin starts a savepoint, which keeps the claims of its transaction.
@@ -184,29 +217,24 @@ func (t tx) Begin(ctx context.Context) (pgx.Tx, error) {
 	if err != nil {
 		return nil, err
 	}
-	begun := fencedlock.WithClaim(context.Background(), fencedlock.Claims(t.begun, ctx))
-	t.state.Use("", t.begun, ctx)
-	return tx{statements{tx: inner, begun: loss.WithHoldsOf(begun, t.begun, ctx), state: t.state}, unfenced{inner}, true}, nil
+	t.state.BeginSavepoint(ctx)
+	return tx{statements{tx: inner, state: t.state, open: t.open}, unfenced{inner}, true}, nil
 }
 
 func (t tx) Commit(ctx context.Context) error {
-	if !t.isSavepoint {
-		defer t.state.End()
-		if claims := t.state.ClaimsToRestore(); claims != "" {
-			// In a failed transaction, the commit reports the rollback.
-			if _, err := t.tx.Exec(ctx, postgres.SetClaim(claims)); err != nil && postgres.State(err) != postgres.FailedTransaction {
-				// pgx closes the connection if this fails.
-				_ = t.tx.Rollback(ctx)
-				return err
-			}
-		}
+	if t.isSavepoint {
+		return t.tx.Commit(ctx)
 	}
-	return postgres.Classify(t.tx.Commit(ctx))
+	defer t.state.End()
+	return commit(ctx, t.tx, t.open, t.state.Holds())
 }
 
 func (t tx) Rollback(ctx context.Context) error {
+	err := t.tx.Rollback(ctx)
 	if !t.isSavepoint {
-		defer t.state.End()
+		t.state.End()
+	} else if !errors.Is(err, pgx.ErrTxClosed) {
+		t.open.Forget()
 	}
-	return t.tx.Rollback(ctx)
+	return err
 }

@@ -88,17 +88,27 @@ func (b *batchResults) QueryRow() pgx.Row {
 	return row{result}
 }
 
-// Tx is nil for a claimed batch, which may not begin a transaction.
-func (b *batchResults) Tx() pgx.Tx {
-	if b.inner == nil || b.inner.Tx() == nil {
-		return nil
-	}
-	return newTx(context.Background(), b.inner.Tx())
-}
+// Tx is nil, because a claimed batch may not begin a transaction.
+func (*batchResults) Tx() pgx.Tx { return nil }
 
 func (b *batchResults) Close() error {
 	if b.finish != nil {
 		b.err, b.finish = b.finish(b.inner.Close()), nil
 	}
 	return b.err
+}
+
+// plainBatchResults belong to a batch without claims. Since pgx 5.12 that can begin a transaction, in which a hold may follow.
+type plainBatchResults struct {
+	pgx.BatchResults
+	begun pgx.Tx
+}
+
+func (b plainBatchResults) Tx() pgx.Tx { return b.begun }
+
+func wrapBegunTx(ctx context.Context, results pgx.BatchResults) pgx.BatchResults {
+	if modern, ok := results.(interface{ Tx() pgx.Tx }); ok && modern.Tx() != nil {
+		return plainBatchResults{results, newTx(ctx, modern.Tx())}
+	}
+	return results
 }

@@ -21,7 +21,7 @@ func (l lock) Acquire(ctx context.Context) error {
 	var taken *redsync.ErrTaken
 	// redsync also returns ErrFailed when the context ends.
 	if err != nil && ctx.Err() != nil {
-		return ctx.Err()
+		return fmt.Errorf("%w: %w", ctx.Err(), err)
 	}
 	if errors.Is(err, redsync.ErrFailed) || errors.As(err, &taken) {
 		return fmt.Errorf("%w: %w", fencedlock.ErrNotAcquired, err)

@@ -1,6 +1,6 @@
 // Package fencedsql sends the claims of a context with each statement of database/sql to PostgreSQL.
 //
-// Use the methods that take a context. The others carry a claim only in a transaction that was begun with one.
+// Use the methods that take a context. The others carry a claim only in a transaction that began with one, or has run a statement with one.
 package fencedsql
 
 import (
@@ -9,11 +9,13 @@ import (
 	"database/sql/driver"
 
 	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/sqldriver"
 )
 
-// Open is like sql.Open, and also returns the fences of the database. The driver is "pgx", or in tests with fencing off one for SQLite.
+// Open is like sql.Open, and also returns the fences of the database. The driver is "pgx", lib/pq's "postgres", or in tests with
+// fencing off one for SQLite.
 func Open(driverName, dataSourceName string) (*sql.DB, *fencedlock.Fences, error) {
 	connector, err := sqldriver.Connector(driverName, dataSourceName)
 	if err != nil {
@@ -23,55 +25,100 @@ func Open(driverName, dataSourceName string) (*sql.DB, *fencedlock.Fences, error
 	return db, fences, nil
 }
 
-// OpenDB is like sql.OpenDB, and also returns the fences of the database. The connector can be pgx's stdlib.GetConnector.
+// OpenDB is like sql.OpenDB, and also returns the fences of the database. The connector can be pgx's stdlib.GetConnector, or pq.NewConnector.
 func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if db, fences := sqldriver.OpenUnfenced(inner); db != nil {
 		return db, fences
 	}
-	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session { return session{conn} })
-	return db, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
-		tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
-		if err != nil {
-			return "", err
-		}
-		if err := tx.QueryRowContext(ctx, statement, args...).Scan(&value); err != nil {
-			_ = tx.Rollback()
-			return "", err
-		}
-		return value, tx.Commit()
+	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session { return &session{conn: conn} })
+	return db.Pool, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
+		err = db.Borrow(ctx, func(conn *sql.Conn) error {
+			tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+			if err != nil {
+				return err
+			}
+			if err := tx.QueryRowContext(ctx, statement, args...).Scan(&value); err != nil {
+				_ = tx.Rollback()
+				return err
+			}
+			return tx.Commit()
+		})
+		return value, err
 	})
 }
 
-type session struct{ sqldriver.Conn }
+// Unwrap returns the driver's own connection, such as pgx's *stdlib.Conn, for the argument of a function that sql.Conn.Raw calls. Its statements
+// carry no claim: in a hold, fence their transaction with Fences.Check.
+func Unwrap(driverConn any) any { return sqldriver.Unwrap(driverConn) }
 
-// Claim opens a transaction in autocommit mode, which the returned function ends.
-func (s session) Claim(ctx context.Context, claims, query string, inTransaction bool) (func(error) error, error) {
-	set, err := postgres.ClaimStatement(claims, query)
-	if set == "" {
+type session struct {
+	conn sqldriver.Conn
+	open postgres.Transaction
+}
+
+// Claim opens a transaction in autocommit mode, which its result ends.
+func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
+	if holds.Claims() == "" {
+		return nil, nil
+	}
+	if inTransaction {
+		return postgres.Classify, s.open.Before(holds, []string{query}, s.runner(ctx))
+	}
+	var own driver.Tx
+	err := s.open.Before(holds, []string{query}, func(statement string) (err error) {
+		if own, err = s.begin(ctx); err != nil {
+			return err
+		}
+		return s.runner(ctx)(statement)
+	})
+	if own == nil {
 		return postgres.Classify, err
 	}
-	finish := postgres.Classify
-	if !inTransaction {
-		own, err := s.BeginTx(ctx, driver.TxOptions{})
+	finish := func(err error) error {
 		if err != nil {
-			return nil, err
+			// The driver closes the connection if this fails.
+			_ = s.Rollback(own)
+			return postgres.Classify(err)
 		}
-		finish = func(err error) error {
-			if err != nil {
-				// The driver closes the connection if this fails.
-				_ = own.Rollback()
-				return postgres.Classify(err)
-			}
-			return postgres.Classify(own.Commit())
-		}
+		return s.Commit(ctx, own, holds)
 	}
-	// Repeated each time, because a rollback to a savepoint can undo it. A failed transaction accepts only a rollback.
-	if _, err := s.ExecContext(ctx, set, nil); err != nil && postgres.State(err) != postgres.FailedTransaction {
+	if err != nil {
 		return nil, finish(err)
 	}
 	return finish, nil
 }
 
-func (session) Commit(tx driver.Tx) error { return postgres.Classify(tx.Commit()) }
+func (s *session) begin(ctx context.Context) (driver.Tx, error) {
+	tx, err := s.conn.BeginTx(ctx, driver.TxOptions{})
+	// lib/pq asks for READ WRITE, which a standby rejects.
+	if postgres.State(err) == postgres.NotSupported {
+		return s.conn.BeginTx(ctx, driver.TxOptions{ReadOnly: true})
+	}
+	return tx, err
+}
 
-func (session) Rollback(tx driver.Tx) error { return tx.Rollback() }
+func (s *session) runner(ctx context.Context) func(string) error {
+	return func(statement string) error {
+		_, err := s.conn.ExecContext(ctx, statement, nil)
+		return err
+	}
+}
+
+func (s *session) Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error {
+	if holds.Claims() == "" {
+		return tx.Commit()
+	}
+	defer s.open.Forget()
+	if err := s.open.BeforeCommit(holds, s.runner(ctx)); err != nil {
+		_ = tx.Rollback()
+		return err
+	}
+	return postgres.Classify(tx.Commit())
+}
+
+func (s *session) Rollback(tx driver.Tx) error {
+	s.open.Forget()
+	return tx.Rollback()
+}
+
+func (*session) Reset() {}

@@ -2,12 +2,12 @@
 package loss
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 )
 
@@ -17,13 +17,8 @@ type pending struct {
 	key  *string
 }
 
-type hold struct {
-	name, key string
-	isLost    bool
-}
-
 var (
-	// mutex guards waiting and each hold's isLost.
+	// mutex guards waiting.
 	mutex   sync.Mutex
 	waiting []*pending
 	// Outside tests, statements are not inspected.
@@ -53,47 +48,26 @@ func remove(matches func(*pending) bool) bool {
 	return index >= 0
 }
 
-type holdsKey struct{}
-
-func holds(contexts ...context.Context) (all []*hold) {
-	for _, ctx := range contexts {
-		own, _ := ctx.Value(holdsKey{}).([]*hold)
-		all = append(all, own...)
-	}
-	return all
-}
-
-// Enter adds a hold to the context. It replaces an earlier one for the same key.
-func Enter(ctx context.Context, name, key string) context.Context {
-	others := slices.DeleteFunc(holds(ctx), func(other *hold) bool { return other.name == name && other.key == key })
-	return context.WithValue(ctx, holdsKey{}, append(others, &hold{name: name, key: key}))
-}
-
-// WithHoldsOf replaces the holds of ctx with those of the sources, if any.
-func WithHoldsOf(ctx context.Context, sources ...context.Context) context.Context {
-	return context.WithValue(ctx, holdsKey{}, holds(sources...))
-}
-
-// Refuse returns ErrLostOwnership if a hold of the contexts has lost ownership, or is to lose it now.
-func Refuse(contexts ...context.Context) error {
+// Refuse returns ErrLostOwnership if one of the holds has lost ownership, or is to lose it now.
+func Refuse(holds hold.Set) error {
 	if !isInUse.Load() {
 		return nil
 	}
 	mutex.Lock()
 	defer mutex.Unlock()
-	for _, h := range holds(contexts...) {
-		h.isLost = h.isLost || remove(func(p *pending) bool { return p.name == h.name && (p.key == nil || *p.key == h.key) })
-		if h.isLost {
-			return fmt.Errorf("%w: a test made this hold of %s lose ownership", postgres.ErrLostOwnership, h.name)
+	for _, h := range holds {
+		if h.IsLost.Load() || remove(func(p *pending) bool { return p.name == h.Name && (p.key == nil || *p.key == h.Key) }) {
+			h.IsLost.Store(true)
+			return fmt.Errorf("%w: a test made this hold of %s lose ownership", postgres.ErrLostOwnership, h.Name)
 		}
 	}
 	return nil
 }
 
 // RefuseWrite is like Refuse, if the query writes.
-func RefuseWrite(query string, contexts ...context.Context) error {
-	if !isInUse.Load() || !postgres.IsWrite(query) {
+func RefuseWrite(query string, holds hold.Set) error {
+	if !isInUse.Load() || len(holds) == 0 || !postgres.IsWrite(query) {
 		return nil
 	}
-	return Refuse(contexts...)
+	return Refuse(holds)
 }

@@ -4,7 +4,6 @@ package postgres
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 )
 
@@ -41,6 +40,7 @@ const (
 	NoSchema          = "3F000"
 	NoFunction        = "42883"
 	FailedTransaction = "25P02"
+	NotSupported      = "0A000"
 )
 
 // Package fencedlock exports these.
@@ -49,48 +49,16 @@ var (
 	ErrStaleSnapshot = fmt.Errorf("%w: the transaction began before its hold: begin the transaction inside the hold, or use READ COMMITTED", ErrLostOwnership)
 )
 
-const blank = `(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*`
-
-var (
-	transactionControl = regexp.MustCompile(
-		`(?i)^` + blank + `(begin|start|end)\b|(^|;)` + blank + `((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)`)
-	maintenance = regexp.MustCompile(`(?i)^` + blank + `(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*$`)
-	write       = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
-	special     = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
-)
-
-// ClaimStatement returns the statement to run before query, in the same transaction. It is empty without claims, and for maintenance, which
-// writes no rows and may be unable to run in a transaction.
-func ClaimStatement(claims, query string) (string, error) {
-	if claims == "" {
-		return "", nil
-	}
-	code := codeOf(query)
-	if maintenance.MatchString(code) {
-		return "", nil
-	}
-	if transactionControl.MatchString(code) {
-		return "", errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
-	}
-	return SetClaim(claims), nil
-}
-
-// SetClaim returns the statement that sets the claims of a transaction.
-//
-// Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters.
-func SetClaim(claims string) string {
-	escaped := special.ReplaceAllStringFunc(claims, func(character string) string { return fmt.Sprintf(`\U%08x`, []rune(character)[0]) })
-	return "set local fencedlock.claim = E'" + escaped + "'"
-}
-
-// IsWrite guesses from the text whether query writes. It is for simulated losses only.
-func IsWrite(query string) bool { return write.MatchString(codeOf(query)) }
-
 // State returns the SQLSTATE of err, or "".
 func State(err error) string {
 	var server interface{ SQLState() string }
 	if errors.As(err, &server) {
 		return server.SQLState()
+	}
+	// The errors of Bun and go-pg have the fields of the wire protocol.
+	var fields interface{ Field(byte) string }
+	if errors.As(err, &fields) {
+		return fields.Field('C')
 	}
 	return ""
 }

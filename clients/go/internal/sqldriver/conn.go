@@ -1,112 +1,102 @@
-// Package sqldriver wraps a driver of database/sql, and passes each statement's claims to the Session of its connection.
+// Package sqldriver wraps a driver of database/sql, and passes each statement's claims to the Session of its connection. Start with OpenDB.
 package sqldriver
 
 import (
 	"context"
-	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
 
-	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/loss"
 	"fencedlock.dev/clients/go/internal/transaction"
 )
 
 // Conn is a driver's connection with the context methods.
 type Conn interface {
-	contextConn
-	driver.SessionResetter
-}
-
-type contextConn interface {
 	driver.Conn
 	driver.ConnBeginTx
 	driver.ConnPrepareContext
 	driver.ExecerContext
 	driver.QueryerContext
-	driver.Pinger
 }
 
-// stateless adapts a connection that has no session to reset, as with SQLite.
-type stateless struct{ contextConn }
-
-func (stateless) ResetSession(context.Context) error { return nil }
+// Finish takes the outcome of a statement, and returns its error. It is nil for a statement without claims, whose results stay the driver's.
+type Finish func(error) error
 
 // Session sends claims on one connection.
 type Session interface {
-	driver.SessionResetter
-	// Claim prepares the connection for query, and returns the function that takes its outcome.
-	Claim(ctx context.Context, claims, query string, inTransaction bool) (func(error) error, error)
-	Commit(tx driver.Tx) error
+	// Claim prepares the connection for query, which may have no claims.
+	Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (Finish, error)
+	// Commit ends a transaction in which those holds took part.
+	Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error
 	Rollback(tx driver.Tx) error
+	// Reset precedes the connection's next use from the pool.
+	Reset()
 }
 
-// OpenDB is like sql.OpenDB, and calls newSession for each new connection.
-func OpenDB(inner driver.Connector, newSession func(Conn) Session) *sql.DB {
-	return sql.OpenDB(connector{inner, newSession})
-}
-
-type connector struct {
-	driver.Connector
-	newSession func(Conn) Session
-}
-
-func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	inner, err := c.Connector.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	complete, ok := inner.(contextConn)
+func wrap(inner driver.Conn, newSession func(Conn) Session) (driver.Conn, error) {
+	complete, ok := inner.(Conn)
 	if !ok {
-		err := fmt.Errorf("fencedlock: %T lacks the context methods of database/sql/driver: use pgx's stdlib or go-sql-driver/mysql", inner)
+		err := fmt.Errorf("fencedlock: %T lacks the context methods of database/sql/driver: use a current pgx, lib/pq or go-sql-driver/mysql", inner)
 		return nil, errors.Join(err, inner.Close())
 	}
-	resettable, ok := inner.(Conn)
-	if !ok {
-		resettable = stateless{complete}
+	wrapped := &conn{inner: complete, session: newSession(complete)}
+	// database/sql keeps a connection after a cancelled transaction only if it has this method.
+	if validator, ok := inner.(driver.Validator); ok {
+		return validatingConn{wrapped, validator}, nil
 	}
-	return &conn{contextConn: complete, session: c.newSession(resettable)}, nil
+	return wrapped, nil
+}
+
+// Unwrap returns the driver's connection for one of this package, and anything else unchanged.
+func Unwrap(driverConn any) any {
+	if wrapped, ok := driverConn.(interface{ unwrap() Conn }); ok {
+		return wrapped.unwrap()
+	}
+	return driverConn
+}
+
+type validatingConn struct {
+	*conn
+	driver.Validator
 }
 
 type conn struct {
-	contextConn
+	inner   Conn
 	session Session
-	// begun is the context in which the open transaction began, or nil.
-	begun context.Context
-	state *transaction.State
+	// open is nil in autocommit mode.
+	open *transaction.State
 }
 
-func (c *conn) claim(ctx context.Context, query string) (func(error) error, error) {
-	contexts := []context.Context{ctx}
-	if c.begun != nil {
-		contexts = append(contexts, c.begun)
-	}
-	if err := loss.RefuseWrite(query, contexts...); err != nil {
+func (c *conn) unwrap() Conn { return c.inner }
+
+func (c *conn) claim(ctx context.Context, holds hold.Set, query string) (Finish, error) {
+	if err := loss.RefuseWrite(query, holds); err != nil {
 		return nil, err
 	}
-	claims := fencedlock.Claims(contexts...)
-	if c.begun != nil {
-		claims = c.state.Use(claims, contexts...)
-	}
-	return c.session.Claim(ctx, claims, query, c.begun != nil)
+	return c.session.Claim(ctx, holds, query, c.open != nil)
 }
-
-func (c *conn) ResetSession(ctx context.Context) error { return c.session.ResetSession(ctx) }
 
 func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result, error)) (driver.Result, error) {
-	finish, err := c.claim(ctx, query)
+	finish, err := c.claim(ctx, c.open.Use(ctx), query)
 	if err != nil {
 		return nil, err
+	}
+	if finish == nil {
+		return run()
 	}
 	result, err := run()
 	return result, finish(err)
 }
 
 func (c *conn) query(ctx context.Context, query string, run func() (driver.Rows, error)) (driver.Rows, error) {
-	finish, err := c.claim(ctx, query)
+	finish, err := c.claim(ctx, c.open.Use(ctx), query)
 	if err != nil {
 		return nil, err
+	}
+	if finish == nil {
+		return run()
 	}
 	inner, err := run()
 	if err != nil {
@@ -116,85 +106,82 @@ func (c *conn) query(ctx context.Context, query string, run func() (driver.Rows,
 }
 
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	return c.exec(ctx, query, func() (driver.Result, error) { return c.contextConn.ExecContext(ctx, query, args) })
+	return c.exec(ctx, query, func() (driver.Result, error) { return c.inner.ExecContext(ctx, query, args) })
 }
 
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	return c.query(ctx, query, func() (driver.Rows, error) { return c.contextConn.QueryContext(ctx, query, args) })
-}
-
-func (c *conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
-	inner, err := c.contextConn.PrepareContext(ctx, query)
-	if err != nil {
-		return nil, err
-	}
-	complete, ok := inner.(contextStmt)
-	if !ok {
-		return nil, errors.Join(fmt.Errorf("fencedlock: %T lacks the context methods of database/sql/driver", inner), inner.Close())
-	}
-	return stmt{complete, c, query}, nil
+	return c.query(ctx, query, func() (driver.Rows, error) { return c.inner.QueryContext(ctx, query, args) })
 }
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	inner, err := c.contextConn.BeginTx(ctx, options)
+	inner, err := c.inner.BeginTx(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	c.begun, c.state = ctx, &transaction.State{}
-	return tx{inner, c}, nil
+	c.open = transaction.Begin(ctx)
+	return tx{inner, c, ctx, c.open}, nil
+}
+
+func (c *conn) Close() error { return c.inner.Close() }
+
+// The next three methods forward optional interfaces, with the defaults of database/sql.
+
+func (c *conn) ResetSession(ctx context.Context) error {
+	c.session.Reset()
+	if resetter, ok := c.inner.(driver.SessionResetter); ok {
+		return resetter.ResetSession(ctx)
+	}
+	return nil
+}
+
+func (c *conn) Ping(ctx context.Context) error {
+	if pinger, ok := c.inner.(driver.Pinger); ok {
+		return pinger.Ping(ctx)
+	}
+	return nil
 }
 
 func (c *conn) CheckNamedValue(value *driver.NamedValue) error {
-	if checker, ok := c.contextConn.(driver.NamedValueChecker); ok {
+	if checker, ok := c.inner.(driver.NamedValueChecker); ok {
 		return checker.CheckNamedValue(value)
 	}
 	return driver.ErrSkip
 }
 
-func (c *conn) IsValid() bool {
-	validator, ok := c.contextConn.(driver.Validator)
-	return !ok || validator.IsValid()
+// The methods without a context are for the callers of sql.Conn.Raw.
+
+func (c *conn) Begin() (driver.Tx, error) { return c.BeginTx(context.Background(), driver.TxOptions{}) }
+
+func (c *conn) Prepare(query string) (driver.Stmt, error) {
+	return c.PrepareContext(context.Background(), query)
+}
+
+func (c *conn) Exec(query string, args []driver.Value) (driver.Result, error) {
+	return c.ExecContext(context.Background(), query, named(args))
+}
+
+func (c *conn) Query(query string, args []driver.Value) (driver.Rows, error) {
+	return c.QueryContext(context.Background(), query, named(args))
 }
 
 type tx struct {
 	inner driver.Tx
 	conn  *conn
+	begun context.Context
+	state *transaction.State
 }
 
 func (t tx) Commit() error {
-	if claims := t.conn.state.ClaimsToRestore(); claims != "" {
-		if _, err := t.conn.session.Claim(t.conn.begun, claims, "", true); err != nil {
-			return errors.Join(err, t.Rollback())
-		}
-	}
-	t.conn.begun = nil
-	defer t.conn.state.End()
-	return t.conn.session.Commit(t.inner)
+	defer t.end()
+	return t.conn.session.Commit(t.begun, t.inner, t.state.Holds())
 }
 
 func (t tx) Rollback() error {
-	t.conn.begun = nil
-	defer t.conn.state.End()
+	defer t.end()
 	return t.conn.session.Rollback(t.inner)
 }
 
-type contextStmt interface {
-	driver.Stmt
-	driver.StmtExecContext
-	driver.StmtQueryContext
-}
-
-// stmt carries the claims of each execution, not those of the context in which it was prepared.
-type stmt struct {
-	contextStmt
-	conn *conn
-	text string
-}
-
-func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	return s.conn.exec(ctx, s.text, func() (driver.Result, error) { return s.contextStmt.ExecContext(ctx, args) })
-}
-
-func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	return s.conn.query(ctx, s.text, func() (driver.Rows, error) { return s.contextStmt.QueryContext(ctx, args) })
+func (t tx) end() {
+	t.state.End()
+	t.conn.open = nil
 }

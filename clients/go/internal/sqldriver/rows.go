@@ -9,7 +9,7 @@ import (
 // rows calls finish once: after the last row or an error, so that sql.Rows.Err reports a failed commit, or else in Close.
 type rows struct {
 	driver.Rows
-	finish func(error) error
+	finish Finish
 }
 
 func (r *rows) Next(dest []driver.Value) error {
@@ -67,7 +67,7 @@ func (r *rows) ColumnTypeScanType(index int) reflect.Type {
 	if typed, ok := r.Rows.(driver.RowsColumnTypeScanType); ok {
 		return typed.ColumnTypeScanType(index)
 	}
-	return reflect.TypeFor[any]()
+	return reflect.TypeOf(new(any)).Elem()
 }
 
 func (r *rows) ColumnTypeDatabaseTypeName(index int) string {

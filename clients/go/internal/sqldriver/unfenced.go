@@ -9,6 +9,7 @@ import (
 	"regexp"
 
 	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 )
 
@@ -28,22 +29,23 @@ func OpenUnfenced(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if name == "" {
 		return nil, nil
 	}
-	db := OpenDB(inner, func(conn Conn) Session { return unfenced{conn} })
-	return db, fencedlock.New(func(_ context.Context, statement string, _ ...any) (string, error) {
+	query := func(_ context.Context, statement string, _ ...any) (string, error) {
 		if statement != postgres.MaySkipFence {
 			return "", fmt.Errorf("fencedlock: %s cannot be fenced: use PostgreSQL, MySQL or MariaDB. %s", name, postgres.OffHint)
 		}
 		return postgres.True, nil
-	})
+	}
+	check := func(_ string, _ func(string) error, work func() error) error { return work() }
+	return OpenDB(inner, func(Conn) Session { return unfenced{} }).Pool, fencedlock.NewWithChecker(query, check)
 }
 
 // unfenced passes statements on unchanged.
-type unfenced struct{ Conn }
+type unfenced struct{}
 
-func (unfenced) Claim(context.Context, string, string, bool) (func(error) error, error) {
-	return func(err error) error { return err }, nil
-}
+func (unfenced) Claim(context.Context, hold.Set, string, bool) (Finish, error) { return nil, nil }
 
-func (unfenced) Commit(tx driver.Tx) error { return tx.Commit() }
+func (unfenced) Commit(_ context.Context, tx driver.Tx, _ hold.Set) error { return tx.Commit() }
 
 func (unfenced) Rollback(tx driver.Tx) error { return tx.Rollback() }
+
+func (unfenced) Reset() {}

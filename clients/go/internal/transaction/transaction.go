@@ -1,89 +1,68 @@
-// Package transaction tracks the holds and claims that an open transaction has used.
+// Package transaction decides which claims each statement of an open transaction carries.
 package transaction
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
+
+	"fencedlock.dev/clients/go/internal/hold"
 )
 
-// Hold counts the open transactions that have run a statement under a hold.
-type Hold struct{ open atomic.Int64 }
-
-// IsUncommitted reports whether there is such a transaction.
-func (h *Hold) IsUncommitted() bool { return h.open.Load() > 0 }
-
-type holdsKey struct{}
-
-func holds(ctx context.Context) []*Hold {
-	all, _ := ctx.Value(holdsKey{}).([]*Hold)
-	return all
-}
-
-// Enter adds a hold to the context.
-func Enter(ctx context.Context, hold *Hold) context.Context {
-	return context.WithValue(ctx, holdsKey{}, append(slices.Clone(holds(ctx)), hold))
-}
-
-// State belongs to one transaction, including its savepoints.
+// State belongs to one transaction, including its savepoints. Nil stands for autocommit mode.
 type State struct {
-	mutex  sync.Mutex
-	holds  []*Hold
-	claims []string
-	// last has the claims of the last statement that had any. If isMixed, those of an earlier one were different.
-	last    string
-	isMixed bool
+	// begun has the holds in which the transaction began.
+	begun hold.Set
+	// used has the holds under which it has run a statement.
+	used    hold.Set
 	isEnded bool
 }
 
-// Use records a statement with its claims and contexts, and returns the claims to send. Outside the holds, those are ClaimsToRestore.
-// A read counts too, because a function may write.
-func (s *State) Use(claims string, contexts ...context.Context) string {
-	s.mutex.Lock()
-	defer s.mutex.Unlock()
-	for _, ctx := range contexts {
-		for _, hold := range holds(ctx) {
-			if !s.isEnded && !slices.Contains(s.holds, hold) {
-				hold.open.Add(1)
-				s.holds = append(s.holds, hold)
-			}
-		}
+// Begin returns the state of a transaction that begins with ctx.
+func Begin(ctx context.Context) *State { return &State{begun: hold.Of(ctx)} }
+
+// BeginSavepoint adds the holds of a nested transaction.
+func (s *State) BeginSavepoint(ctx context.Context) { s.record(hold.Of(ctx)) }
+
+// Use records a statement, and returns the holds whose claims it carries. A read counts too, because a function may write.
+//
+// The transaction keeps its holds, whichever context sends the statement. Only a statement of a later hold leaves out those that have ended,
+// because it is none of their work.
+func (s *State) Use(ctx context.Context) hold.Set {
+	own := hold.Of(ctx)
+	if s == nil {
+		return own
 	}
-	if claims == "" {
-		return s.claimsToRestore()
+	kept := s.used
+	if !own.IsOutside() {
+		kept = kept.Filter(func(h *hold.Hold) bool { return !h.IsEnded.Load() })
 	}
-	s.isMixed = s.isMixed || s.last != "" && s.last != claims
-	s.last = claims
-	for claim := range strings.SplitSeq(claims, "\n") {
-		if !slices.Contains(s.claims, claim) {
-			s.claims = append(s.claims, claim)
-		}
-	}
-	return claims
+	carried := s.begun.Union(kept).Union(own)
+	s.record(carried)
+	return carried
 }
 
-// ClaimsToRestore returns all claims of the transaction if the server may have only some of them. The deferred triggers of a commit need them all.
-func (s *State) ClaimsToRestore() string {
-	s.mutex.Lock()
-	defer s.mutex.Unlock()
-	return s.claimsToRestore()
+func (s *State) record(holds hold.Set) {
+	if s.isEnded {
+		return
+	}
+	all := s.used.Union(holds)
+	for _, h := range all[len(s.used):] {
+		h.OpenTransactions.Add(1)
+	}
+	s.used = all
 }
 
-func (s *State) claimsToRestore() string {
-	if !s.isMixed || s.isEnded {
-		return ""
+// Holds returns all holds of the transaction. Its commit needs their claims, because deferred triggers may write.
+func (s *State) Holds() hold.Set {
+	if s.isEnded {
+		return nil
 	}
-	return strings.Join(s.claims, "\n")
+	return s.begun.Union(s.used)
 }
 
 // End records a commit or rollback. Repeating it does nothing.
 func (s *State) End() {
-	s.mutex.Lock()
-	defer s.mutex.Unlock()
-	for _, hold := range s.holds {
-		hold.open.Add(-1)
+	for _, h := range s.used {
+		h.OpenTransactions.Add(-1)
 	}
-	s.holds, s.isEnded = nil, true
+	s.used, s.isEnded = nil, true
 }

@@ -1,0 +1,114 @@
+// Package hold keeps the claims of a context. Start with Of.
+package hold
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// Hold is a claim in use. A context keeps it after its end, so that the late writes of a goroutine are checked too.
+type Hold struct {
+	// Claim is empty with fencing off.
+	Claim string
+	// Name and Key are empty for a claim that was obtained elsewhere.
+	Name, Key string
+	// Extend restarts the key's retention. It is nil if nothing expires.
+	Extend func(context.Context) error
+
+	IsEnded atomic.Bool
+	// IsUsed is true once a statement has carried the claim.
+	IsUsed atomic.Bool
+	// IsLost is true if a test has made the hold lose ownership.
+	IsLost atomic.Bool
+	// OpenTransactions counts those that have run a statement under the hold.
+	OpenTransactions atomic.Int64
+}
+
+// IsFor reports whether the hold has taken that key.
+func (h *Hold) IsFor(name, key string) bool { return h.Name != "" && h.Name == name && h.Key == key }
+
+// Set lists holds from the outermost to the innermost. It is never changed in place.
+type Set []*Hold
+
+// Under `fencedlock run`, the whole process is inside the lock.
+var process = Parse(os.Getenv("FENCEDLOCK_CLAIM"))
+
+// Parse returns a hold for each line.
+func Parse(claims string) (set Set) {
+	for _, claim := range strings.Split(claims, "\n") {
+		if claim != "" {
+			set = append(set, &Hold{Claim: claim})
+		}
+	}
+	return set
+}
+
+type contextKey struct{}
+
+// Of returns the holds of the process and of the context.
+func Of(ctx context.Context) Set {
+	if set, ok := ctx.Value(contextKey{}).(Set); ok {
+		return set
+	}
+	return process
+}
+
+// With adds holds to the context. Each replaces an earlier one for the same key.
+func With(ctx context.Context, added ...*Hold) context.Context {
+	kept := Of(ctx).Filter(func(earlier *Hold) bool {
+		return !slices.ContainsFunc(added, func(h *Hold) bool { return earlier.IsFor(h.Name, h.Key) })
+	})
+	return context.WithValue(ctx, contextKey{}, kept.Union(added))
+}
+
+// Without returns a context whose statements carry no claim, not even that of the process.
+func Without(ctx context.Context) context.Context {
+	return context.WithValue(ctx, contextKey{}, Set(nil))
+}
+
+// IsOutside reports whether the set has no more than the claims of the process.
+func (s Set) IsOutside() bool { return process.Includes(s) }
+
+// Includes reports whether s has each of the other holds.
+func (s Set) Includes(other Set) bool { return len(s.Union(other)) == len(s) }
+
+// Union appends the other holds that s lacks.
+func (s Set) Union(other Set) Set {
+	for _, h := range other {
+		if !slices.Contains(s, h) {
+			s = append(slices.Clip(s), h)
+		}
+	}
+	return s
+}
+
+// Filter returns the holds for which keep is true.
+func (s Set) Filter(keep func(*Hold) bool) (kept Set) {
+	for _, h := range s {
+		if keep(h) {
+			kept = append(kept, h)
+		}
+	}
+	return kept
+}
+
+// Claims returns the distinct claims, one per line.
+func (s Set) Claims() string {
+	var lines []string
+	for _, h := range s {
+		if h.Claim != "" && !slices.Contains(lines, h.Claim) {
+			lines = append(lines, h.Claim)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// MarkUsed records that a statement carries the claims.
+func (s Set) MarkUsed() {
+	for _, h := range s {
+		h.IsUsed.Store(true)
+	}
+}

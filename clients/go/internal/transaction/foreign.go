@@ -1,0 +1,17 @@
+package transaction
+
+import "fmt"
+
+// Checker runs work under claims, in the transaction of a driver that the library does not wrap. run sends one statement to that transaction.
+type Checker func(claims string, run func(string) error, work func() error) error
+
+// RequireOpen fails unless run sends its statements to one open transaction. Elsewhere a claim would protect nothing, or stay on a connection.
+func RequireOpen(run func(string) error) error {
+	// In autocommit mode, PostgreSQL rejects the first statement, and MySQL the second.
+	for _, statement := range []string{"savepoint fencedlock_check", "release savepoint fencedlock_check"} {
+		if err := run(statement); err != nil {
+			return fmt.Errorf("fencedlock: Check needs a function that runs its statement in an open transaction: %w", err)
+		}
+	}
+	return nil
+}

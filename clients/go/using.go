@@ -1,0 +1,65 @@
+package fencedlock
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/postgres"
+)
+
+// Using acquires a lock, calls body, and releases the lock.
+type Using func(ctx context.Context, body func(context.Context) error) error
+
+// HoldUsing is like Hold, for a lock that takes a callback.
+//
+// If another worker's take comes first, body fails and using is called again. work runs at most once, and its error is returned even if using
+// hides it. So is each error of using. If using returns nil without calling body, the result is ErrNotAcquired.
+func (f *Fences) HoldUsing(ctx context.Context, name, key string, using Using, work func(context.Context) error) error {
+	if isHeld(ctx, name, key) {
+		return postgres.Classify(work(ctx))
+	}
+	skips, err := f.skipsFence(ctx, name)
+	if err != nil {
+		return err
+	}
+	for {
+		var ticket string
+		if !skips {
+			if ticket, err = f.query(ctx, postgres.Ticket, name); err != nil {
+				return err
+			}
+		}
+		// using may call body on another goroutine, twice, or too late.
+		var once sync.Once
+		var bodyErr error
+		isCalled, isOvertaken := false, false
+		err := using(ctx, func(inner context.Context) error {
+			once.Do(func() {
+				isCalled = true
+				var claim string
+				if !skips {
+					claim, bodyErr = f.take(inner, name, key, ticket)
+					isOvertaken = postgres.State(bodyErr) == postgres.FenceMoved
+				}
+				if bodyErr == nil {
+					// The lock's context need not derive from ctx.
+					inner, end := f.begin(hold.With(inner, hold.Of(ctx)...), name, key, claim, func(context.Context) error { return nil })
+					bodyErr = runUntil(inner, work, end)
+				}
+			})
+			return bodyErr
+		})
+		once.Do(func() { bodyErr = ErrNotAcquired })
+		switch {
+		case isOvertaken:
+			continue
+		case err == nil:
+			return bodyErr
+		case !isCalled || bodyErr == nil || errors.Is(err, bodyErr):
+			return err
+		}
+		return errors.Join(bodyErr, err)
+	}
+}
