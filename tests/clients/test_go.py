@@ -1,11 +1,48 @@
-"""The Go library's own setting for FENCEDLOCK_FENCING."""
+"""The calls that only the Go library has. Most of the tests are in Go, beside the worker."""
+
+import functools
+import os
+import re
+from pathlib import Path
 
 import pytest
-from session import REPORT, Run, Session, message
+import servers
+from languages import go, go_oldest
+from libraries import Libraries
+from session import REPORT, MySqlRun, Run, Session, message
 
-pytestmark = [pytest.mark.unreleased, pytest.mark.parametrize(("access", "route"), [("pgx", "direct")])]
+pytestmark = [pytest.mark.unreleased, pytest.mark.parametrize("route", ["direct"])]
+# The first words of the names of each integration's tests.
+GROUPS = {"pgx": "Any|Pgx|Locks", "sql": "Any|Stdlib", "sql-pq": "Any|Pq", "sql-mysql": "Any|MySQL"}
+CASES = [
+    pytest.param(access + suffix, marks=marks + [pytest.mark.on_mysql] * (access == "sql-mysql"))
+    for suffix, marks in [("", []), ("-oldest", [pytest.mark.slow])]
+    for access in GROUPS
+]
 
 
+@functools.cache
+def compiled_tests(libraries: Libraries, is_oldest: bool) -> Path:
+    module, settings = (go_oldest.worker_module(libraries), go_oldest.TOOLCHAIN) if is_oldest else (go.worker_module(libraries), {})
+    return go.build(module, "tests", "test", "-c", "-vet=off", **settings)
+
+
+@pytest.mark.parametrize("access", CASES)
+def test_the_go_tests(access: str, route: str, run: Run, libraries: Libraries, redis_ports: list[int]) -> None:
+    name = access.removesuffix("-oldest")
+    port, database = (run.server.port, "shop") if isinstance(run, MySqlRun) else (run.database.info.port, run.database.info.dbname)
+    environment = os.environ | {"ACCESS": name, "PORT": str(port), "DATABASE": database, "REDIS_PORT": str(redis_ports[0]), "FENCEDLOCK_FENCING": ""}
+    output = servers.run(compiled_tests(libraries, name != access), "-test.v", "-test.run", f"^Test({GROUPS[name]})", env=environment)
+    assert set(re.findall(f"--- PASS: Test({GROUPS[name]})", output)) == set(GROUPS[name].split("|"))
+
+
+@pytest.mark.slow
+def test_every_package_works_at_the_oldest_versions(route: str) -> None:
+    output = servers.run("go", "test", "./...", cwd=servers.ROOT / "clients/go", env=os.environ | go.SETTINGS | go_oldest.TOOLCHAIN)
+    assert re.search(rf"^ok\s+{go.MODULE}/lease", output, re.MULTILINE)
+
+
+@pytest.mark.parametrize("access", ["pgx"])
 def test_the_application_switches_fencing_off(worker: Session, run: Run) -> None:
     worker.ok("set-fencing", "false")
     assert message("invalid_setting", value="false") in worker.expect("error", "hold", "redis", REPORT, run.key)

@@ -1,28 +1,44 @@
+import functools
 import os
 import shutil
+from pathlib import Path
 
-from libraries import WORKERS, Language, Libraries, packaged
+from libraries import RELEASE, WORKERS, Language, Libraries, packaged
 from servers import run
 
 MODULE = "fencedlock.dev/clients/go"
+SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath"}
+PQ = () if RELEASE else ("sql-pq",)
+
+
+def require_library(module: Path, env: dict[str, str]) -> None:
+    proxy = (packaged("go") / "proxy").resolve()
+    (package,) = proxy.rglob("*.zip")
+    run("go", "mod", "edit", "-dropreplace", MODULE, "-require", f"{MODULE}@{package.stem}", cwd=module, env=env)
+    run("go", "mod", "download", MODULE, cwd=module, env=env | {"GOPROXY": f"file://{proxy},{run('go', 'env', 'GOPROXY').strip()}", "GOSUMDB": "off"})
+
+
+@functools.cache
+def worker_module(libraries: Libraries) -> Path:
+    module = shutil.copytree(WORKERS / "go", libraries.directory / "go")
+    require_library(module, os.environ | SETTINGS)
+    return module
+
+
+def build(module: Path, output: str, *arguments: str, **settings: str) -> Path:
+    run("go", *arguments, "-ldflags", "-s -w", "-o", output, ".", cwd=module, env=os.environ | SETTINGS | settings)
+    return module / output
 
 
 def command(libraries: Libraries, tags: str = "") -> tuple[object, ...]:
-    module = shutil.copytree(WORKERS / "go", libraries.directory / f"go{tags}")
-    proxy = (packaged("go") / "proxy").resolve()
-    (package,) = proxy.rglob("*.zip")
-    env = os.environ | {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath"}
-    run("go", "mod", "edit", "-dropreplace", MODULE, "-require", f"{MODULE}@{package.stem}", cwd=module, env=env)
-    run("go", "mod", "download", MODULE, cwd=module, env=env | {"GOPROXY": f"file://{proxy},{run('go', 'env', 'GOPROXY').strip()}", "GOSUMDB": "off"})
-    run("go", "build", "-tags", tags, "-ldflags", "-s -w", "-o", "worker", ".", cwd=module, env=env)
-    return (module / "worker",)
+    return (build(worker_module(libraries), f"worker{tags}", "build", "-tags", tags),)
 
 
 LANGUAGE = Language(
     command,
-    postgres=("pgx", "sql"),
+    postgres=("pgx", "sql", *PQ),
     mysql=("sql-mysql",),
     in_5c6c9cb=("pgx", "sql", "sql-mysql"),
-    with_copy=("pgx",),
+    with_copy=("pgx", *PQ),
     locks=("redis", "row", "redlock"),
 )

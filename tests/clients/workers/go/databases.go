@@ -4,12 +4,15 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"io"
+	"log"
 	"strconv"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/lib/pq"
 
 	fencedlock "fencedlock.dev/clients/go"
 	"fencedlock.dev/clients/go/fencedmysql"
@@ -96,12 +99,23 @@ func openSQL(url, size string) (database, *fencedlock.Fences, func(), error) {
 	return sqlDatabase{db}, fences, func() { db.Close() }, err
 }
 
+func openPq(url, size string) (database, *fencedlock.Fences, func(), error) {
+	db, fences, err := fencedsql.Open("postgres", url)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	connections, err := strconv.Atoi(size)
+	db.SetMaxOpenConns(connections)
+	return sqlDatabase{db}, fences, func() { db.Close() }, err
+}
+
+func init() { _ = mysql.SetLogger(log.New(io.Discard, "", 0)) }
+
 func openMySQL(dsn, size string) (database, *fencedlock.Fences, func(), error) {
 	config, err := mysql.ParseDSN(dsn)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	config.Logger = &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
 		return nil, nil, nil, err
@@ -120,6 +134,23 @@ func (d sqlDatabase) do(ctx context.Context, words []string) (value string, err 
 		err = d.db.QueryRowContext(ctx, words[1]).Scan(&value)
 	case "batch":
 		_, err = d.db.ExecContext(ctx, "select 1; "+words[1])
+	case "copy":
+		// lib/pq can copy only in a transaction.
+		if _, isPool := d.db.(*sql.DB); isPool {
+			return "", d.transaction(ctx, func(tx database) error {
+				_, err := tx.do(ctx, words)
+				return err
+			})
+		}
+		statement, err := d.db.PrepareContext(ctx, pq.CopyIn("items", "run", "note"))
+		if err != nil {
+			return "", err
+		}
+		defer statement.Close()
+		if _, err = statement.ExecContext(ctx, words[1], words[2]); err == nil {
+			_, err = statement.ExecContext(ctx)
+		}
+		return "", err
 	case "bind":
 		_, err = d.db.ExecContext(ctx, words[1], words[2])
 	case "result-sets":

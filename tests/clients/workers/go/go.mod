@@ -27,6 +27,7 @@ require (
 	fencedlock.dev/clients/go v0.1.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/jackc/pgx/v5 v5.13.0
+	github.com/lib/pq v1.12.3
 	github.com/redis/go-redis/v9 v9.24.1
 	golang.org/x/text v0.41.0 // indirect
 	modernc.org/sqlite v1.64.0

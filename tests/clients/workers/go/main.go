@@ -29,11 +29,13 @@ import (
 var (
 	redisPools  []redsyncredis.Pool
 	errRollback = errors.New("rollback")
-	openers     = map[string]func(url, size string) (database, *fencedlock.Fences, func(), error){"pgx": openPgx, "sql": openSQL, "sql-mysql": openMySQL}
+	openers     = map[string]func(url, size string) (database, *fencedlock.Fences, func(), error){
+		"pgx": openPgx, "sql": openSQL, "sql-pq": openPq, "sql-mysql": openMySQL,
+	}
 )
 
 func main() {
-	for port := range strings.SplitSeq(os.Getenv("REDIS_PORTS"), ",") {
+	for _, port := range strings.Split(os.Getenv("REDIS_PORTS"), ",") {
 		redisPools = append(redisPools, goredis.NewPool(redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})))
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -83,14 +85,8 @@ func serve(connection net.Conn) {
 	s := session{input: bufio.NewScanner(connection), output: connection}
 	s.input.Scan()
 	words := strings.Split(s.input.Text(), "\t")
-	url := fmt.Sprintf("postgresql://shop:shop@127.0.0.1:%s/%s?sslmode=disable", words[2], words[3])
-	if words[5] == "pgbouncer" {
-		url += "&default_query_exec_mode=exec"
-	}
-	if words[1] == "sql-mysql" {
-		url = fmt.Sprintf("%s@tcp(127.0.0.1:%s)/%[1]s?multiStatements=true", words[3], words[2])
-	}
-	pool, fences, closePool, err := openers[words[1]](url, words[4])
+	access := strings.TrimSuffix(words[1], "-oldest")
+	pool, fences, closePool, err := openers[access](urlOf(access, words[2], words[3], words[5]), words[4])
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -98,6 +94,28 @@ func serve(connection net.Conn) {
 	defer s.test.end()
 	s.pool, s.fences = pool, fences
 	_ = s.block(context.Background(), pool, "")
+}
+
+func urlOf(access, port, database, route string) string {
+	if access == "sql-mysql" {
+		return fmt.Sprintf("%s@tcp(127.0.0.1:%s)/%[1]s?multiStatements=true", database, port)
+	}
+	url := fmt.Sprintf("postgresql://shop:shop@127.0.0.1:%s/%s?sslmode=disable", port, database)
+	if route == "pgbouncer" && access == "sql-pq" {
+		return url + "&binary_parameters=yes"
+	}
+	if route == "pgbouncer" {
+		return url + "&default_query_exec_mode=exec"
+	}
+	return url
+}
+
+func randomText() string {
+	var random [16]byte
+	if _, err := rand.Read(random[:]); err != nil {
+		log.Fatal(err)
+	}
+	return hex.EncodeToString(random[:])
 }
 
 // block serves commands until one ends the innermost hold or transaction.
@@ -196,7 +214,7 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 }
 
 func (s *session) hold(ctx context.Context, kind, name, key string, work func(context.Context) error) error {
-	ordered := orderedLock{s.pool, fmt.Sprintf("('%s', '%s')::text", key, rand.Text())}
+	ordered := orderedLock{s.pool, fmt.Sprintf("('%s', '%s')::text", key, randomText())}
 	pools := redisPools
 	switch kind {
 	case "ordered":

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/lib/pq"
+
+	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/fencedsql"
+)
+
+func TestAnyTakeWorksWhileTransactionsExhaustThePool(t *testing.T) {
+	const size = 10
+	f := setUp(t, strconv.Itoa(size))
+	var begun sync.WaitGroup
+	begun.Add(size)
+	results := make(chan error, size)
+	for i := 0; i < size; i++ {
+		go func(key string) {
+			results <- f.db.transaction(f.ctx, func(tx database) error {
+				begun.Done()
+				begun.Wait()
+				return f.fences.Hold(f.ctx, report, key, expired{}, func(ctx context.Context) error { return exec(ctx, tx, f.insert()) })
+			})
+		}(f.key + strconv.Itoa(i))
+	}
+	for i := 0; i < size; i++ {
+		f.ok(<-results)
+	}
+	f.equal(f.rows(), size)
+}
+
+func TestAnyTransactionKeepsItsClaimAfterARollbackToASavepoint(t *testing.T) {
+	f := setUp(t, "3")
+	f.is(f.db.transaction(f.ctx, func(tx database) error {
+		f.ok(exec(f.ctx, tx, "savepoint early"))
+		f.ok(f.hold(func(ctx context.Context) error { return exec(ctx, tx, "savepoint late") }))
+		if err := exec(f.ctx, tx, "rollback to savepoint early"); err != nil {
+			return err
+		}
+		f.takeOver()
+		return exec(f.ctx, tx, f.insert())
+	}), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 0)
+}
+
+func TestAnyTransactionKeepsItsClaimInAnotherHoldsContext(t *testing.T) {
+	f := setUp(t, "3")
+	f.is(f.db.transaction(f.ctx, func(tx database) error {
+		return f.hold(func(ctx context.Context) error {
+			f.takeOver()
+			return f.fences.Hold(f.ctx, report, f.key+"2", expired{}, func(other context.Context) error {
+				if err := exec(ctx, tx, "savepoint joined"); err != nil {
+					return err
+				}
+				return exec(other, tx, f.insert())
+			})
+		})
+	}), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 0)
+}
+
+func TestPqCopiesOutsideAHold(t *testing.T) {
+	f := setUp(t, "1")
+	_, err := f.db.do(f.ctx, []string{"copy", f.key, "plain"})
+	f.ok(err)
+	f.equal(f.rows(), 1)
+}
+
+func TestPqCopiesWithoutAContextInATransactionOfTheHold(t *testing.T) {
+	f := setUp(t, "3")
+	f.is(f.hold(func(ctx context.Context) error {
+		copyRow := func(tx database) error {
+			_, err := tx.do(context.Background(), []string{"copy", f.key, "held"})
+			return err
+		}
+		f.ok(f.db.transaction(ctx, copyRow))
+		f.takeOver()
+		return f.db.transaction(ctx, copyRow)
+	}), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 1)
+}
+
+func TestPqRejectsAHoldsRowInACopyWithoutItsClaim(t *testing.T) {
+	f := setUp(t, "3")
+	tx, err := f.sqlDB().Begin()
+	f.ok(err)
+	defer tx.Rollback()
+	statement, err := tx.Prepare(pq.CopyIn("items", "run"))
+	f.ok(err)
+	defer statement.Close()
+	err = f.hold(func(ctx context.Context) error {
+		_, err := statement.ExecContext(ctx, f.key)
+		return err
+	})
+	f.equal(err != nil && strings.Contains(err.Error(), "PrepareContext"), true)
+}
+
+type closingConnector struct {
+	driver.Connector
+	closed int
+}
+
+func (c *closingConnector) Close() error {
+	c.closed++
+	return nil
+}
+
+func TestPqConnectorIsClosedWithItsPool(t *testing.T) {
+	f := setUp(t, "1")
+	inner, err := pq.NewConnector(url())
+	f.ok(err)
+	connector := &closingConnector{Connector: inner}
+	db, _ := fencedsql.OpenDB(connector)
+	f.ok(db.Close())
+	f.equal(connector.closed, 1)
+}
+
+func TestPgxRowIsTheDriversOutsideAHold(t *testing.T) {
+	f := setUp(t, "1")
+	// These bytes would point into a buffer that is already reused.
+	var bytes pgtype.DriverBytes
+	err := f.db.(pgxDatabase).db.QueryRow(f.ctx, "select 'a'::bytea").Scan(&bytes)
+	f.equal(err != nil && strings.Contains(err.Error(), "DriverBytes"), true)
+}
+
+func TestMySQLRawConnectionRunsStatements(t *testing.T) {
+	f := setUp(t, "1")
+	conn, err := f.sqlDB().Conn(f.ctx)
+	f.ok(err)
+	defer conn.Close()
+	f.ok(conn.Raw(func(driverConn any) error {
+		execer, ok := driverConn.(driver.Execer)
+		f.equal(ok, true)
+		_, err := execer.Exec(f.insert(), nil)
+		return err
+	}))
+	f.equal(f.rows(), 1)
+}
+
+func TestMySQLErrorIsTheDriversOutsideAHold(t *testing.T) {
+	f := setUp(t, "1")
+	f.ok(f.db.transaction(f.ctx, func(tx database) error {
+		f.ok(exec(f.ctx, tx, f.insert()))
+		// The application may have a table of that name.
+		err := exec(f.ctx, tx, `signal sqlstate 'HY000' set mysql_errno = 1020, message_text = "Record has changed since last read in table 'fences'"`)
+		_, isUnchanged := err.(*mysql.MySQLError)
+		f.equal(isUnchanged, true)
+		return nil
+	}))
+	f.equal(f.rows(), 1)
+}
+
+func TestPqTakeReplacesConnectionsThatTheServerHasClosed(t *testing.T) {
+	f := setUp(t, "3")
+	var id int
+	f.ok(f.sqlDB().QueryRow("select pg_backend_pid()").Scan(&id))
+	var isEnded sql.NullBool
+	f.ok(f.plain.QueryRow("select pg_terminate_backend($1, 60000)", id).Scan(&isEnded))
+	f.ok(f.hold(f.write))
+}
