@@ -41,4 +41,5 @@ LANGUAGE = Language(
     in_5c6c9cb=("pgx", "sql", "sql-mysql"),
     with_copy=("pgx", *PQ),
     locks=("redis", "row", "redlock"),
+    can_attach=True,
 )

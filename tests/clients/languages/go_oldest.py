@@ -31,6 +31,7 @@ LANGUAGE = Language(
     postgres=("pgx-oldest", "sql-oldest", "sql-pq-oldest"),
     mysql=("sql-mysql-oldest",),
     with_copy=("pgx-oldest", "sql-pq-oldest"),
+    can_attach=True,
     is_main=False,
     is_slow=True,
 )

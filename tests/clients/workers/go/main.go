@@ -14,6 +14,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
@@ -52,11 +53,17 @@ func main() {
 	}
 }
 
+type opened struct {
+	pool   database
+	fences *fencedlock.Fences
+}
+
+var lastOpened atomic.Pointer[opened]
+
 type session struct {
+	opened
 	input    *bufio.Scanner
 	output   io.Writer
-	pool     database
-	fences   *fencedlock.Fences
 	prepared func(context.Context) error
 	spawned  func() error
 	test     fakeTest
@@ -85,14 +92,20 @@ func serve(connection net.Conn) {
 	s := session{input: bufio.NewScanner(connection), output: connection}
 	s.input.Scan()
 	words := strings.Split(s.input.Text(), "\t")
+	defer s.test.end()
+	if words[0] == "attach" {
+		s.opened = *lastOpened.Load()
+		_ = s.block(context.Background(), s.pool, "")
+		return
+	}
 	access := strings.TrimSuffix(words[1], "-oldest")
 	pool, fences, closePool, err := openers[access](urlOf(access, words[2], words[3], words[5]), words[4])
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer closePool()
-	defer s.test.end()
-	s.pool, s.fences = pool, fences
+	s.opened = opened{pool, fences}
+	lastOpened.Store(&opened{pool, fences})
 	_ = s.block(context.Background(), pool, "")
 }
 
