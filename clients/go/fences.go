@@ -123,7 +123,12 @@ func (f *Fences) takeWhileOwned(ctx context.Context, name, key, ticket string, l
 }
 
 func (f *Fences) take(ctx context.Context, name, key, ticket string) (claim string, err error) {
-	return f.query(ctx, postgres.TakeKey, name, ticket, key)
+	claim, err = f.query(ctx, postgres.TakeChecked, name, ticket, key)
+	if postgres.State(err) == postgres.NoFunction {
+		// The guard is older than checked transactions.
+		return f.query(ctx, postgres.TakeKey, name, ticket, key)
+	}
+	return claim, err
 }
 
 // HoldOrdered is like Hold, and presents the lock's own token to the fence.
@@ -185,7 +190,8 @@ func isHeld(ctx context.Context, name, key string) bool {
 
 // begin returns the context of a new hold, and the function that ends it.
 func (f *Fences) begin(ctx context.Context, name, key, claim string, unlock func(context.Context) error) (context.Context, func(*error)) {
-	held := &hold.Hold{Claim: claim, Name: name, Key: key}
+	held := hold.New(claim)
+	held.Name, held.Key = name, key
 	// The fence of a lock without keys never expires, and a hold with fencing off has none.
 	if key != "" && claim != "" {
 		held.Extend = func(ctx context.Context) error {

@@ -9,11 +9,17 @@ import pytest
 import servers
 from languages import go, go_oldest
 from libraries import Libraries
-from session import REPORT, MySqlRun, Run, Session, message
+from session import EVERY_GUARD, REPORT, MySqlRun, Run, Session, message
 
 pytestmark = [pytest.mark.unreleased, pytest.mark.parametrize("route", ["direct"])]
 # The first words of the names of each integration's tests.
 GROUPS = {"pgx": "Any|Pgx|Locks", "sql": "Any|Stdlib", "sql-pq": "Any|Pq", "sql-mysql": "Any|MySQL"}
+CHECKED_GROUPS = {
+    "pgx": "CheckedAny|CheckedPostgres|CheckedPgx",
+    "sql": "CheckedAny|CheckedPostgres",
+    "sql-pq": "CheckedAny|CheckedPostgres",
+    "sql-mysql": "CheckedAny|CheckedMySQL",
+}
 CASES = [
     pytest.param(access + suffix, marks=marks + [pytest.mark.on_mysql] * (access == "sql-mysql"))
     for suffix, marks in [("", []), ("-oldest", [pytest.mark.slow])]
@@ -27,13 +33,15 @@ def compiled_tests(libraries: Libraries, is_oldest: bool) -> Path:
     return go.build(module, "tests", "test", "-c", "-vet=off", **settings)
 
 
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize("access", CASES)
-def test_the_go_tests(access: str, route: str, run: Run, libraries: Libraries, redis_ports: list[int]) -> None:
+def test_the_go_tests(access: str, route: str, guard: str, run: Run, libraries: Libraries, redis_ports: list[int]) -> None:
     name = access.removesuffix("-oldest")
+    groups = f"{GROUPS[name]}|{CHECKED_GROUPS[name]}" if guard == "checked" else GROUPS[name]
     port, database = (run.server.port, "shop") if isinstance(run, MySqlRun) else (run.database.info.port, run.database.info.dbname)
     environment = os.environ | {"ACCESS": name, "PORT": str(port), "DATABASE": database, "REDIS_PORT": str(redis_ports[0]), "FENCEDLOCK_FENCING": ""}
-    output = servers.run(compiled_tests(libraries, name != access), "-test.v", "-test.run", f"^Test({GROUPS[name]})", env=environment)
-    assert set(re.findall(f"--- PASS: Test({GROUPS[name]})", output)) == set(GROUPS[name].split("|"))
+    output = servers.run(compiled_tests(libraries, name != access), "-test.v", "-test.run", f"^Test({groups})", env=environment)
+    assert set(re.findall(f"--- PASS: Test({groups})", output)) == set(groups.split("|"))
 
 
 @pytest.mark.slow

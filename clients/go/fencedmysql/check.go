@@ -3,6 +3,7 @@ package fencedmysql
 import (
 	"fmt"
 
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/transaction"
 )
 
@@ -17,12 +18,21 @@ func check(claims string, run func(string) error, work func() error) (err error)
 			err = fmt.Errorf("fencedlock: the claim may have stayed on the connection: commit after Check, not in its work: %w", failure)
 		}
 	}()
-	if err = run(setClaims(claims)); err == nil {
+	statement := setClaims(claims)
+	if hold.Parse(claims).IsChecked() {
+		statement = enter(claims)
+	}
+	err = run(statement)
+	isAccepted := err == nil
+	if isAccepted {
 		err = work()
 	}
 	if refusal := refusalIn(err); refusal != nil {
 		abort(run)
 		return refusal
+	}
+	if !isAccepted {
+		abort(run)
 	}
 	return err
 }

@@ -9,19 +9,22 @@ import (
 	"database/sql/driver"
 	"errors"
 	"regexp"
+	"slices"
 
 	"github.com/go-sql-driver/mysql"
 
 	fencedlock "fencedlock.dev/clients/go"
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/postgres"
 	"fencedlock.dev/clients/go/internal/sqldriver"
 )
 
 // procedures stand for the functions of PostgreSQL. Each commits itself, and fails inside a transaction.
 var procedures = map[string]string{
-	postgres.Ticket:    "call fencedlock.ticket(?)",
-	postgres.TakeKey:   "call fencedlock.take_key(?, ?, ?)",
-	postgres.ExtendKey: "call fencedlock.extend_key(?, ?)",
+	postgres.Ticket:      "call fencedlock.ticket(?)",
+	postgres.TakeChecked: "call fencedlock.take_checked(?, ?, ?)",
+	postgres.TakeKey:     "call fencedlock.take_key(?, ?, ?)",
+	postgres.ExtendKey:   "call fencedlock.extend_key(?, ?)",
 }
 
 // Open is like sql.Open, and also returns the fences of the database. The driver is "mysql", or in tests with fencing off one for SQLite.
@@ -39,12 +42,16 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if db, fences := sqldriver.OpenUnfenced(inner); db != nil {
 		return db, fences
 	}
-	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session { return &session{conn: conn, isKnown: true} })
+	var database hold.Database
+	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
+		return &session{conn: conn, database: &database, isKnown: true}
+	})
 	return db.Pool, fencedlock.NewWithChecker(func(ctx context.Context, statement string, args ...any) (value string, err error) {
 		err = db.Borrow(ctx, func(conn *sql.Conn) error {
 			value, err = query(ctx, conn, statement, args)
 			return err
 		})
+		database.Record(value)
 		return value, err
 	}, check)
 }
@@ -71,6 +78,23 @@ func refusalIn(err error) error {
 		return refusal
 	}
 	return nil
+}
+
+// lacksRoutine reports whether the server has no such procedure, or hides it from this user.
+func lacksRoutine(err error) bool {
+	return postgres.State(withState(err)) == postgres.NoFunction || hasNumber(err, errSchemaDenied)
+}
+
+// The server's error numbers.
+const (
+	errSchemaDenied  = 1044
+	errWrongValue    = 1231
+	errInTransaction = 1766
+)
+
+func hasNumber(err error, numbers ...uint16) bool {
+	var server *mysql.MySQLError
+	return errors.As(err, &server) && slices.Contains(numbers, server.Number)
 }
 
 var fences = regexp.MustCompile(`'(key_)?fences'`)

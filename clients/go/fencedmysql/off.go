@@ -3,6 +3,7 @@ package fencedmysql
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"strconv"
 )
 
@@ -28,6 +29,9 @@ const seesNoEnforcingGuard = `select not exists (
 
 // maySkipFence stands for postgres.MaySkipFence.
 func maySkipFence(ctx context.Context, conn *sql.Conn, args []any) (string, error) {
+	if isEnforced, err := refusesUnknownClaim(ctx, conn, args[0]); isEnforced || err != nil {
+		return strconv.FormatBool(false), err
+	}
 	var answer bool
 	// Most users may not read the guard's tables, or there are none.
 	err := conn.QueryRowContext(ctx, hasNoClosedGuard, args...).Scan(&answer)
@@ -35,4 +39,18 @@ func maySkipFence(ctx context.Context, conn *sql.Conn, args []any) (string, erro
 		err = conn.QueryRowContext(ctx, seesNoEnforcingGuard, args...).Scan(&answer)
 	}
 	return strconv.FormatBool(answer), err
+}
+
+// refusesUnknownClaim finds an enforcing guard that has no triggers. The guard does not count this claim as a refusal.
+func refusesUnknownClaim(ctx context.Context, conn *sql.Conn, name any) (bool, error) {
+	_, err := conn.ExecContext(ctx, enter(fmt.Sprint(name, "=0@0-0000000000000000-checked")))
+	if lacksRoutine(err) {
+		return false, nil
+	}
+	// It fails only with the connection.
+	_, _ = conn.ExecContext(context.WithoutCancel(ctx), setClaims(""))
+	if refusalIn(err) != nil {
+		return true, nil
+	}
+	return false, err
 }

@@ -2,12 +2,11 @@ package fencedmysql
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
 	"regexp"
-
-	"github.com/go-sql-driver/mysql"
 
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/sqldriver"
@@ -17,44 +16,81 @@ import (
 //
 // It is below the pool, so the next user of the connection passes here too.
 type session struct {
-	conn sqldriver.Conn
+	conn     sqldriver.Conn
+	database *hold.Database
 	// variable is the value of @fencedlock_claim, if isKnown. The driver never reconnects a connection.
 	variable string
 	isKnown  bool
 	// isMarked tells whether variable was also marked as fresh.
 	isMarked bool
-	// These two describe the open transaction.
-	mayHaveSnapshot bool
-	refusal         error
+	// markedChecked has the checked claims that were last marked as fresh. The mark only saves a read, so it may be gone.
+	markedChecked string
+	// isAutocommit is true if no SQL text can have begun a transaction, or switched autocommit off.
+	isAutocommit bool
+	open         openTransaction
 }
 
-func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
-	if s.refusal != nil {
-		return nil, s.refusal
+// openTransaction is the zero value between transactions.
+type openTransaction struct {
+	isolation sql.IsolationLevel
+	// snapshot is the first moment at which the transaction may have had one.
+	snapshot hold.Moment
+	// entered has the checked claims whose keys it is known to hold.
+	entered string
+	// isIntact is true if no statement or error can have ended it on the server.
+	isIntact bool
+	refusal  error
+}
+
+func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (finish sqldriver.Finish, err error) {
+	if s.open.refusal != nil {
+		return nil, s.open.refusal
 	}
-	claims := holds.Claims()
-	if err := s.set(ctx, claims, inTransaction); err != nil {
+	if holds.IsChecked() {
+		finish, err = s.claimChecked(ctx, holds, query, inTransaction)
+	} else {
+		finish, err = s.claimForTriggers(ctx, holds, inTransaction)
+	}
+	if err != nil {
 		return nil, err
 	}
-	s.mayHaveSnapshot = inTransaction && (s.mayHaveSnapshot || !withoutSnapshot.MatchString(query))
-	if claims == "" {
-		return nil, nil
+	s.followIsolation(query, inTransaction)
+	if inTransaction && s.open.snapshot == 0 && !withoutSnapshot.MatchString(query) {
+		s.open.snapshot = hold.Now()
+	}
+	// Fences.Check clears the variable, and may be given one of these transactions.
+	if finish != nil && query == setClaims("") {
+		s.isKnown = false
+	}
+	return finish, nil
+}
+
+func (s *session) claimForTriggers(ctx context.Context, holds hold.Set, inTransaction bool) (sqldriver.Finish, error) {
+	s.isAutocommit, s.open.isIntact = false, false
+	claims := holds.Claims()
+	if err := s.set(ctx, claims, inTransaction); err != nil || claims == "" {
+		return nil, err
 	}
 	holds.MarkUsed()
-	// Fences.Check clears the variable, and may be given one of these transactions.
-	s.isKnown = query != setClaims("")
-	return func(err error) error {
-		refusal := refusalIn(err)
-		if refusal == nil {
-			return err
-		}
-		if inTransaction {
-			s.refusal = fmt.Errorf("fencedlock: this transaction was refused, and accepts only Rollback: %w", refusal)
-		}
-		// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
-		_, _ = s.conn.ExecContext(context.WithoutCancel(ctx), "rollback", nil)
-		return refusal
-	}, nil
+	return func(err error) error { return s.abortIfRefused(ctx, err, inTransaction) }, nil
+}
+
+func (s *session) abortIfRefused(ctx context.Context, err error, inTransaction bool) error {
+	refusal := refusalIn(err)
+	if refusal == nil {
+		return err
+	}
+	if inTransaction {
+		s.open.refusal = fmt.Errorf("fencedlock: this transaction was refused, and accepts only Rollback: %w", refusal)
+	}
+	// At once, so that nothing can commit the earlier writes. It fails only with the connection, which rolls back too.
+	_ = s.exec(context.WithoutCancel(ctx), "rollback")
+	return refusal
+}
+
+func (s *session) exec(ctx context.Context, statement string) error {
+	_, err := s.conn.ExecContext(ctx, statement, nil)
+	return err
 }
 
 // A claim is fresh if the session has no snapshot that is older. The guard must check any other claim with a read, which starts the snapshot.
@@ -64,13 +100,12 @@ const (
 	// errInTransaction because of its last assignment, which changes nothing.
 	markFreshIfIdle = ", @fencedlock_fresh_claim = if(false /*M! or not @@in_transaction */ /*!80000 or true */, %s, @fencedlock_fresh_claim)" +
 		" /*!80000 , session_track_gtids = @@session.session_track_gtids */"
-	errInTransaction = 1766
 )
 
 var withoutSnapshot = regexp.MustCompile(`(?i)^\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*$`)
 
 func (s *session) set(ctx context.Context, claims string, inTransaction bool) error {
-	mayMark := claims != "" && !s.mayHaveSnapshot
+	mayMark := claims != "" && s.open.snapshot == 0
 	if s.isKnown && s.variable == claims && (s.isMarked || !mayMark) {
 		return nil
 	}
@@ -80,9 +115,12 @@ func (s *session) set(ctx context.Context, claims string, inTransaction bool) er
 	} else if mayMark {
 		mark = fmt.Sprintf(markFreshIfIdle, literal(claims))
 	}
-	_, err := s.conn.ExecContext(ctx, statement+mark, nil)
-	if server := new(mysql.MySQLError); errors.As(err, &server) && server.Number == errInTransaction {
-		_, err = s.conn.ExecContext(ctx, statement, nil)
+	err := s.exec(ctx, statement+mark)
+	if hasNumber(err, errInTransaction) {
+		err = s.exec(ctx, statement)
+	}
+	if mayMark {
+		s.markedChecked = ""
 	}
 	s.variable, s.isKnown, s.isMarked = claims, err == nil, mayMark
 	return err
@@ -101,16 +139,26 @@ func literal(claims string) string {
 // Reset does not rely on the driver to either keep or remove a claim.
 func (s *session) Reset() { s.isKnown = s.isKnown && s.variable == "" }
 
-func (s *session) Commit(_ context.Context, tx driver.Tx, _ hold.Set) error {
-	if s.refusal != nil {
-		refusal := s.refusal
-		return errors.Join(refusal, s.Rollback(tx))
+func (s *session) Begin(options driver.TxOptions) {
+	if level := sql.IsolationLevel(options.Isolation); level != sql.LevelDefault {
+		s.open.isolation = level
 	}
-	s.mayHaveSnapshot = false
+	s.open.isIntact = true
+}
+
+func (s *session) Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error {
+	err := s.open.refusal
+	if err == nil && holds.IsChecked() && s.open.entered != holds.Claims() {
+		err = s.enterOpenTransaction(ctx, holds)
+	}
+	if err != nil {
+		return errors.Join(err, s.Rollback(tx))
+	}
+	s.open = openTransaction{}
 	return tx.Commit()
 }
 
 func (s *session) Rollback(tx driver.Tx) error {
-	s.refusal, s.mayHaveSnapshot = nil, false
+	s.open = openTransaction{}
 	return tx.Rollback()
 }

@@ -39,7 +39,7 @@ type DB struct {
 // Wrap fences the statements that run through the result. Those that run on pool itself carry no claim.
 func Wrap(pool Pool) *DB {
 	calls := &takes{pool: pool}
-	return &DB{statements{pool: pool}, fencedlock.New(calls.query)}
+	return &DB{statements{pool: pool, database: &calls.database}, fencedlock.New(calls.query)}
 }
 
 // Fences returns the fences of this database.
@@ -54,12 +54,13 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 	if err != nil {
 		return nil, err
 	}
-	return newTx(ctx, inner), nil
+	return db.newTx(ctx, inner), nil
 }
 
 // statements runs either on a pool or in a transaction.
 type statements struct {
-	pool Pool
+	pool     Pool
+	database *hold.Database
 	// These three are nil on a pool.
 	tx    pgx.Tx
 	state *transaction.State
@@ -87,7 +88,7 @@ func (s statements) claim(ctx context.Context, queries ...string) (Querier, func
 
 func (s statements) claimInOwnTransaction(ctx context.Context, holds hold.Set, queries []string) (Querier, func(error) error, error) {
 	var own pgx.Tx
-	var open postgres.Transaction
+	open := postgres.Transaction{Database: s.database}
 	err := open.Before(holds, queries, func(statement string) (err error) {
 		own, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + statement})
 		return err
@@ -180,7 +181,7 @@ func (s statements) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchRe
 		return &batchResults{err: err}
 	}
 	if finish == nil {
-		return wrapBegunTx(ctx, target.SendBatch(ctx, batch))
+		return s.wrapBegunTx(ctx, target.SendBatch(ctx, batch))
 	}
 	return &batchResults{inner: target.SendBatch(ctx, batch), finish: finish}
 }
@@ -207,8 +208,8 @@ type tx struct {
 	isSavepoint bool
 }
 
-func newTx(ctx context.Context, inner pgx.Tx) pgx.Tx {
-	return tx{statements{tx: inner, state: transaction.Begin(ctx), open: &postgres.Transaction{}}, unfenced{inner}, false}
+func (s statements) newTx(ctx context.Context, inner pgx.Tx) pgx.Tx {
+	return tx{statements{database: s.database, tx: inner, state: transaction.Begin(ctx), open: &postgres.Transaction{Database: s.database}}, unfenced{inner}, false}
 }
 
 // Begin starts a savepoint, which keeps the claims of its transaction.
@@ -218,7 +219,7 @@ func (t tx) Begin(ctx context.Context) (pgx.Tx, error) {
 		return nil, err
 	}
 	t.state.BeginSavepoint(ctx)
-	return tx{statements{tx: inner, state: t.state, open: t.open}, unfenced{inner}, true}, nil
+	return tx{statements{database: t.database, tx: inner, state: t.state, open: t.open}, unfenced{inner}, true}, nil
 }
 
 func (t tx) Commit(ctx context.Context) error {

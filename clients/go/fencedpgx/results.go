@@ -106,9 +106,9 @@ type plainBatchResults struct {
 
 func (b plainBatchResults) Tx() pgx.Tx { return b.begun }
 
-func wrapBegunTx(ctx context.Context, results pgx.BatchResults) pgx.BatchResults {
+func (s statements) wrapBegunTx(ctx context.Context, results pgx.BatchResults) pgx.BatchResults {
 	if modern, ok := results.(interface{ Tx() pgx.Tx }); ok && modern.Tx() != nil {
-		return plainBatchResults{results, newTx(ctx, modern.Tx())}
+		return plainBatchResults{results, s.newTx(ctx, modern.Tx())}
 	}
 	return results
 }

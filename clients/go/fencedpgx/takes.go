@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/pool"
 )
 
@@ -20,7 +21,8 @@ type boundedPool interface {
 
 // takes runs the calls of the worker protocol without waiting for the application's pool.
 type takes struct {
-	pool Pool
+	pool     Pool
+	database hold.Database
 
 	mutex sync.Mutex
 	// spare exists only while it is needed, because nothing tells when the application closes its pool.
@@ -39,6 +41,7 @@ func (t *takes) query(ctx context.Context, statement string, args ...any) (value
 	if err := tx.QueryRow(ctx, statement, args...).Scan(&value); err != nil {
 		return "", err
 	}
+	t.database.Record(value)
 	return value, tx.Commit(ctx)
 }
 

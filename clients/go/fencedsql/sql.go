@@ -30,7 +30,10 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	if db, fences := sqldriver.OpenUnfenced(inner); db != nil {
 		return db, fences
 	}
-	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session { return &session{conn: conn} })
+	var database hold.Database
+	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
+		return &session{conn, postgres.Transaction{Database: &database}}
+	})
 	return db.Pool, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
 		err = db.Borrow(ctx, func(conn *sql.Conn) error {
 			tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
@@ -43,6 +46,7 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 			}
 			return tx.Commit()
 		})
+		database.Record(value)
 		return value, err
 	})
 }
@@ -120,5 +124,7 @@ func (s *session) Rollback(tx driver.Tx) error {
 	s.open.Forget()
 	return tx.Rollback()
 }
+
+func (*session) Begin(driver.TxOptions) {}
 
 func (*session) Reset() {}

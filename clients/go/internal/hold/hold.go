@@ -4,6 +4,7 @@ package hold
 import (
 	"context"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,6 +14,10 @@ import (
 type Hold struct {
 	// Claim is empty with fencing off.
 	Claim string
+	// IsChecked is true if no trigger may check the claim, so that each transaction must call fencedlock.enter.
+	IsChecked bool
+	// Began is after the claim's take.
+	Began Moment
 	// Name and Key are empty for a claim that was obtained elsewhere.
 	Name, Key string
 	// Extend restarts the key's retention. It is nil if nothing expires.
@@ -27,6 +32,22 @@ type Hold struct {
 	OpenTransactions atomic.Int64
 }
 
+// A Lease's claim ends with its holder's name, so the suffix alone is not enough.
+var checkedClaim = regexp.MustCompile(`^[^=]+=[0-9]{1,16}@([0-9a-f-]{36}|[0-9]+-[0-9a-f]{16})-checked$`)
+
+// New returns a hold that begins now.
+func New(claim string) *Hold {
+	return &Hold{Claim: claim, IsChecked: checkedClaim.MatchString(claim), Began: Now()}
+}
+
+// Moment orders the events of this process. Zero is never.
+type Moment uint64
+
+var clock atomic.Uint64
+
+// Now returns a moment after all earlier ones.
+func Now() Moment { return Moment(clock.Add(1)) }
+
 // IsFor reports whether the hold has taken that key.
 func (h *Hold) IsFor(name, key string) bool { return h.Name != "" && h.Name == name && h.Key == key }
 
@@ -40,7 +61,7 @@ var process = Parse(os.Getenv("FENCEDLOCK_CLAIM"))
 func Parse(claims string) (set Set) {
 	for _, claim := range strings.Split(claims, "\n") {
 		if claim != "" {
-			set = append(set, &Hold{Claim: claim})
+			set = append(set, New(claim))
 		}
 	}
 	return set
@@ -71,6 +92,11 @@ func Without(ctx context.Context) context.Context {
 
 // IsOutside reports whether the set has no more than the claims of the process.
 func (s Set) IsOutside() bool { return process.Includes(s) }
+
+// IsChecked reports whether one of the holds is.
+func (s Set) IsChecked() bool {
+	return slices.ContainsFunc(s, func(h *Hold) bool { return h.IsChecked })
+}
 
 // Includes reports whether s has each of the other holds.
 func (s Set) Includes(other Set) bool { return len(s.Union(other)) == len(s) }

@@ -9,11 +9,12 @@ import (
 
 // The calls of the worker protocol. Each returns one text.
 const (
-	Ticket    = "select fencedlock.ticket($1)::text"
-	TakeKey   = "select fencedlock.take_key($1, $2::text::bigint, $3)"
-	ExtendKey = "select fencedlock.extend_key($1, $2)::text"
-	Floor     = "select fencedlock.floor($1)::text"
-	Take      = "select fencedlock.take($1, $2::text::bigint, $3, $4)"
+	Ticket      = "select fencedlock.ticket($1)::text"
+	TakeChecked = "select fencedlock.take_checked($1, $2::text::bigint, $3)"
+	TakeKey     = "select fencedlock.take_key($1, $2::text::bigint, $3)"
+	ExtendKey   = "select fencedlock.extend_key($1, $2)::text"
+	Floor       = "select fencedlock.floor($1)::text"
+	Take        = "select fencedlock.take($1, $2::text::bigint, $3, $4)"
 )
 
 // MaySkipFence returns True if the lock has no guard that enforces. It needs no privilege, and an opened guard counts as enforcing for a role

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/transaction"
@@ -15,11 +16,16 @@ var (
 	transactionControl = regexp.MustCompile(
 		`(?i)^` + blank + `(begin|start|end)\b|(^|;)` + blank + `((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)`)
 	// These are the endings that transactionControl allows: a rollback to a savepoint, and AND CHAIN.
-	ending      = regexp.MustCompile(`(?i)(^|;)` + blank + `(commit|abort|rollback)\b`)
-	maintenance = regexp.MustCompile(`(?i)^` + blank + `(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*$`)
-	copyIn      = regexp.MustCompile(`(?is)^` + blank + `copy\b.*\bstdin\b`)
-	write       = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
-	special     = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
+	ending        = regexp.MustCompile(`(?i)(^|;)` + blank + `(commit|abort|rollback)\b`)
+	chainedCommit = regexp.MustCompile(`(?i)(^|;)\s*commit\b`)
+	// These commit too. END also closes the body of a function.
+	otherCommit      = regexp.MustCompile(`(?i)(^|;)\s*(end|prepare\s+transaction)\b`)
+	atomicBody       = regexp.MustCompile(`(?is)\bbegin\s+atomic\b.*?;\s*end\b`)
+	precedesSnapshot = regexp.MustCompile(`(?i)^\s*(set|reset|show|lock|savepoint|release|rollback|abort)\b`)
+	maintenance      = regexp.MustCompile(`(?i)^` + blank + `(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*$`)
+	copyIn           = regexp.MustCompile(`(?is)^` + blank + `copy\b.*\bstdin\b`)
+	write            = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
+	special          = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
 )
 
 // IsCopyIn reports whether query is COPY FROM STDIN.
@@ -30,57 +36,74 @@ func IsWrite(query string) bool { return write.MatchString(codeOf(query)) }
 
 // Transaction sends the claims of one transaction. Each method's run sends a statement to it.
 type Transaction struct {
+	Database *hold.Database
 	// sent has the claims that the server is known to have.
 	sent string
+	// isEntered is true if the server has also checked them, and holds their keys.
+	isEntered bool
 }
 
 // Before calls run, at most once, with the statement that must precede queries. Maintenance needs none: it writes no rows, and may be unable
 // to run in a transaction.
-func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) error) error {
-	needsClaims, dropsClaims := false, false
+func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) error) (err error) {
+	var codes []string
 	for _, query := range queries {
 		code := codeOf(query)
 		if maintenance.MatchString(code) {
 			continue
 		}
-		if transactionControl.MatchString(code) {
+		if transactionControl.MatchString(code) || holds.IsChecked() && otherCommit.MatchString(atomicBody.ReplaceAllString(code, "")) {
 			return errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
 		}
-		needsClaims, dropsClaims = true, dropsClaims || ending.MatchString(code)
+		codes = append(codes, code)
 	}
-	if !needsClaims {
+	if codes == nil {
 		return nil
 	}
 	holds.MarkUsed()
-	err := t.send(holds.Claims(), run)
-	if dropsClaims {
+	claims := holds.Claims()
+	switch {
+	case holds.IsChecked() && t.isEntered && t.sent == claims:
+	case holds.IsChecked() && (!precedesSnapshot.MatchString(codes[0]) || slices.ContainsFunc(codes, chainedCommit.MatchString)):
+		err = t.send(claims, true, run)
+	default:
+		// A check would start the snapshot. It can wait for the next statement or the commit, because a claim never becomes current again.
+		err = t.send(claims, false, run)
+	}
+	if slices.ContainsFunc(codes, ending.MatchString) {
 		t.Forget()
 	}
 	return err
 }
 
-// BeforeCommit gives the server the claims of all holds of the transaction, unless it has them.
+// BeforeCommit gives the server the claims of all holds of the transaction, and has it check them, unless that has happened.
 func (t *Transaction) BeforeCommit(holds hold.Set, run func(string) error) error {
-	if claims := holds.Claims(); claims != "" && claims != t.sent {
-		return t.send(claims, run)
+	if claims := holds.Claims(); claims != t.sent || holds.IsChecked() && !t.isEntered {
+		return t.send(claims, holds.IsChecked(), run)
 	}
 	return nil
 }
 
-// Forget records a rollback to a savepoint.
-func (t *Transaction) Forget() { t.sent = "" }
+// Forget records the transaction's end, or a rollback to a savepoint. Both can drop the claims and release their keys.
+func (t *Transaction) Forget() { t.sent, t.isEntered = "", false }
 
-func (t *Transaction) send(claims string, run func(string) error) error {
+func (t *Transaction) send(claims string, enters bool, run func(string) error) error {
 	t.Forget()
-	err := run(setClaim(claims))
+	statement := setClaim(claims)
+	if enters && t.Database.IsGuarded() {
+		statement = "select " + enter(claims)
+	} else if enters {
+		statement = fmt.Sprintf(enterIfGuarded, enter(claims), statement)
+	}
+	err := run(statement)
 	if err == nil {
-		t.sent = claims
+		t.sent, t.isEntered = claims, enters
 	}
 	// A failed transaction accepts only a rollback, which must get through. The server rejects anything else itself.
 	if State(err) == FailedTransaction {
 		return nil
 	}
-	return err
+	return Classify(err)
 }
 
 // Check is PostgreSQL's transaction.Checker.
@@ -88,11 +111,23 @@ func Check(claims string, run func(string) error, work func() error) error {
 	if err := transaction.RequireOpen(run); err != nil {
 		return err
 	}
-	if err := run(setClaim(claims)); err != nil {
-		return err
+	statement := setClaim(claims)
+	if hold.Parse(claims).IsChecked() {
+		statement = "select " + enter(claims)
+	}
+	if err := run(statement); err != nil {
+		return Classify(err)
 	}
 	return Classify(work())
 }
+
+// Calling a missing function would abort the transaction. The catalogue needs no privilege, so a role that may not call it still fails.
+const enterIfGuarded = `do $$ begin
+  if exists (select from pg_catalog.pg_proc where proname = 'enter' and pronamespace = pg_catalog.to_regnamespace('fencedlock')) then perform %s;
+  else %s; end if;
+end $$`
+
+func enter(claims string) string { return "fencedlock.enter(" + literal(claims) + ")" }
 
 // setClaim returns the statement that sets the claims of a transaction.
 //

@@ -28,6 +28,8 @@ type Finish func(error) error
 type Session interface {
 	// Claim prepares the connection for query, which may have no claims.
 	Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (Finish, error)
+	// Begin follows the start of a transaction.
+	Begin(driver.TxOptions)
 	// Commit ends a transaction in which those holds took part.
 	Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error
 	Rollback(tx driver.Tx) error
@@ -67,6 +69,8 @@ type conn struct {
 	session Session
 	// open is nil in autocommit mode.
 	open *transaction.State
+	// hasSkipped is true if the driver has asked for a statement to be prepared, as go-sql-driver/mysql does for any with arguments.
+	hasSkipped bool
 }
 
 func (c *conn) unwrap() Conn { return c.inner }
@@ -87,6 +91,7 @@ func (c *conn) exec(ctx context.Context, query string, run func() (driver.Result
 		return run()
 	}
 	result, err := run()
+	c.hasSkipped = c.hasSkipped || err == driver.ErrSkip
 	return result, finish(err)
 }
 
@@ -100,16 +105,28 @@ func (c *conn) query(ctx context.Context, query string, run func() (driver.Rows,
 	}
 	inner, err := run()
 	if err != nil {
+		c.hasSkipped = c.hasSkipped || err == driver.ErrSkip
 		return nil, finish(err)
 	}
 	return &rows{Rows: inner, finish: finish}, nil
 }
 
+// wouldSkip saves the transaction that a statement would get only to be skipped.
+func (c *conn) wouldSkip(ctx context.Context, args []driver.NamedValue) bool {
+	return c.hasSkipped && len(args) > 0 && c.open == nil && hold.Of(ctx).IsChecked()
+}
+
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+	if c.wouldSkip(ctx, args) {
+		return nil, driver.ErrSkip
+	}
 	return c.exec(ctx, query, func() (driver.Result, error) { return c.inner.ExecContext(ctx, query, args) })
 }
 
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	if c.wouldSkip(ctx, args) {
+		return nil, driver.ErrSkip
+	}
 	return c.query(ctx, query, func() (driver.Rows, error) { return c.inner.QueryContext(ctx, query, args) })
 }
 
@@ -119,6 +136,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 		return nil, err
 	}
 	c.open = transaction.Begin(ctx)
+	c.session.Begin(options)
 	return tx{inner, c, ctx, c.open}, nil
 }
 

@@ -48,4 +48,6 @@ func (unfenced) Commit(_ context.Context, tx driver.Tx, _ hold.Set) error { retu
 
 func (unfenced) Rollback(tx driver.Tx) error { return tx.Rollback() }
 
+func (unfenced) Begin(driver.TxOptions) {}
+
 func (unfenced) Reset() {}

@@ -24,8 +24,8 @@ func (s *State) BeginSavepoint(ctx context.Context) { s.record(hold.Of(ctx)) }
 
 // Use records a statement, and returns the holds whose claims it carries. A read counts too, because a function may write.
 //
-// The transaction keeps its holds, whichever context sends the statement. Only a statement of a later hold leaves out those that have ended,
-// because it is none of their work.
+// The transaction keeps its holds, whichever context sends the statement. Only a statement of a later hold leaves out the triggers' claims of
+// those that have ended, because it is none of their work.
 func (s *State) Use(ctx context.Context) hold.Set {
 	own := hold.Of(ctx)
 	if s == nil {
@@ -33,7 +33,7 @@ func (s *State) Use(ctx context.Context) hold.Set {
 	}
 	kept := s.used
 	if !own.IsOutside() {
-		kept = kept.Filter(func(h *hold.Hold) bool { return !h.IsEnded.Load() })
+		kept = kept.Filter(func(h *hold.Hold) bool { return h.IsChecked || !h.IsEnded.Load() })
 	}
 	carried := s.begun.Union(kept).Union(own)
 	s.record(carried)

@@ -1,0 +1,145 @@
+package fencedmysql
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"fencedlock.dev/clients/go/internal/hold"
+	"fencedlock.dev/clients/go/internal/sqldriver"
+)
+
+func enter(claims string) string { return "call fencedlock.enter(" + literal(claims) + ")" }
+
+// claimChecked makes query run in a transaction that holds the keys of its claims. In autocommit mode it opens one, which its result ends.
+func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
+	effects, err := effectsOf(query)
+	if err != nil {
+		return nil, err
+	}
+	var own driver.Tx
+	switch {
+	case !effects.usesTables:
+	case inTransaction:
+		err = s.enterOpenTransaction(ctx, holds)
+	default:
+		own, err = s.enterOwnTransaction(ctx, holds)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return func(err error) error {
+		// After a deadlock, for example, the server has rolled back and is in autocommit mode.
+		mayHaveEnded := effects.mayCommit || err != nil && err != driver.ErrSkip
+		if inTransaction && (mayHaveEnded || effects.rollsBack) {
+			s.open.entered, s.open.isIntact = "", s.open.isIntact && !mayHaveEnded
+		}
+		s.isAutocommit = s.isAutocommit && !effects.mayCommit
+		err = s.abortIfRefused(ctx, err, inTransaction)
+		if own == nil {
+			return err
+		}
+		if err != nil {
+			// It fails only with the connection.
+			_ = s.Rollback(own)
+			return err
+		}
+		return s.Commit(ctx, own, nil)
+	}, nil
+}
+
+func (s *session) enterOwnTransaction(ctx context.Context, holds hold.Set) (_ driver.Tx, err error) {
+	// Beginning a transaction would commit one that is open.
+	if !s.isAutocommit {
+		if s.isAutocommit, err = s.askIfAutocommit(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if !s.isAutocommit {
+		return nil, errors.New("fencedlock: a hold cannot check a transaction that SQL text or autocommit=0 has begun: use the driver's transaction API")
+	}
+	own, err := s.conn.BeginTx(ctx, driver.TxOptions{})
+	if err != nil {
+		return nil, err
+	}
+	if err := s.enter(ctx, holds); err != nil {
+		_ = s.Rollback(own)
+		if refusal := refusalIn(err); refusal != nil {
+			return nil, refusal
+		}
+		return nil, err
+	}
+	return own, nil
+}
+
+func (s *session) enterOpenTransaction(ctx context.Context, holds hold.Set) error {
+	if claims := holds.Claims(); s.open.entered == claims && s.isKnown && s.variable == claims {
+		return nil
+	}
+	s.open.entered = ""
+	err := s.reopen(ctx)
+	if err == nil {
+		err = s.requireNewerSnapshot(ctx, holds)
+	}
+	if err == nil {
+		err = s.enter(ctx, holds)
+	}
+	s.open.isIntact = err == nil
+	return s.abortIfRefused(ctx, err, true)
+}
+
+// reopen begins a transaction if the server has ended the application's. Otherwise each later statement would commit after its check had ended.
+func (s *session) reopen(ctx context.Context) error {
+	if s.open.isIntact {
+		return nil
+	}
+	hasEnded, err := s.askIfAutocommit(ctx)
+	if !hasEnded {
+		return err
+	}
+	s.open.snapshot = 0
+	return s.exec(ctx, "start transaction")
+}
+
+// requireAutocommit changes nothing. It fails with errWrongValue, or in MySQL with errInTransaction, unless the next statement would commit.
+// The wrong value is a number, because the server may take NULL for 0.
+const requireAutocommit = "set sql_notes = if(@@autocommit /*M! and not @@in_transaction */, @@sql_notes, 2)" +
+	" /*!80000 , session_track_gtids = @@session.session_track_gtids */"
+
+// askIfAutocommit stands for the server's status flags, which the driver does not show.
+func (s *session) askIfAutocommit(ctx context.Context) (bool, error) {
+	err := s.exec(ctx, requireAutocommit)
+	if hasNumber(err, errWrongValue, errInTransaction) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+var warnUnguarded = sync.OnceFunc(func() {
+	slog.Warn("fencedlock: a hold uses a MySQL server that has no guard, or a user without EXECUTE on fencedlock.*. Those statements are not fenced")
+})
+
+func (s *session) enter(ctx context.Context, holds hold.Set) error {
+	claims := holds.Claims()
+	// The guard may have triggers too. The mark stays true for the connection's later transactions.
+	if s.open.snapshot == 0 && s.markedChecked != claims {
+		if err := s.exec(ctx, "set @fencedlock_fresh_claim = "+literal(claims)); err != nil {
+			return err
+		}
+		s.markedChecked = claims
+	}
+	err := s.exec(ctx, enter(claims))
+	if lacksRoutine(err) && !s.database.IsGuarded() {
+		warnUnguarded()
+		err = s.exec(ctx, setClaims(claims))
+	} else {
+		holds.MarkUsed()
+	}
+	s.variable, s.isKnown, s.isMarked = claims, err == nil, false
+	if err == nil {
+		s.open.entered = claims
+	}
+	return err
+}
