@@ -52,7 +52,7 @@ func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) 
 		if maintenance.MatchString(code) {
 			continue
 		}
-		if transactionControl.MatchString(code) || holds.IsChecked() && otherCommit.MatchString(atomicBody.ReplaceAllString(code, "")) {
+		if transactionControl.MatchString(code) || holds.IsChecked() && commitsUnchecked(code, len(queries) > 1) {
 			return errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
 		}
 		codes = append(codes, code)
@@ -67,13 +67,19 @@ func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) 
 	case holds.IsChecked() && (!precedesSnapshot.MatchString(codes[0]) || slices.ContainsFunc(codes, chainedCommit.MatchString)):
 		err = t.send(claims, true, run)
 	default:
-		// A check would start the snapshot. It can wait for the next statement or the commit, because a claim never becomes current again.
+		// For a checked claim, enter would start the snapshot. It can wait for the next statement or the commit, because a claim never
+		// becomes current again.
 		err = t.send(claims, false, run)
 	}
 	if slices.ContainsFunc(codes, ending.MatchString) {
 		t.Forget()
 	}
 	return err
+}
+
+// commitsUnchecked finds the other ways to commit writes before their check. No check fits between the queries of a batch.
+func commitsUnchecked(code string, isInBatch bool) bool {
+	return otherCommit.MatchString(atomicBody.ReplaceAllString(code, "")) || isInBatch && chainedCommit.MatchString(code)
 }
 
 // BeforeCommit gives the server the claims of all holds of the transaction, and has it check them, unless that has happened.
