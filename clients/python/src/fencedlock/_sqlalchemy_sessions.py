@@ -6,6 +6,7 @@ from weakref import WeakKeyDictionary, WeakSet, ref
 
 from sqlalchemy import Connection, Dialect, Engine, event
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
+from sqlalchemy.pool import ConnectionPoolEntry
 
 from . import _claims, _transactions
 
@@ -24,7 +25,12 @@ _open: ContextVar[tuple[tuple[int, ref[SessionTransaction]], ...]] = ContextVar(
 def install(engine: Engine) -> None:
     _fenced.add(engine.dialect)
     event.listen(engine, "begin", lambda connection: _begin(connection, _claims.scopes.get()))
-    event.listen(engine, "checkin", lambda connection, entry: connection and _transactions.begin(entry.driver_connection, ()))
+    event.listen(engine, "checkin", _after_checkin)
+
+
+def _after_checkin(connection: object, entry: ConnectionPoolEntry) -> None:
+    if connection is not None:
+        _transactions.begin(entry.driver_connection, ())
 
 
 def _begin(connection: Connection, scopes: _Scopes) -> None:
