@@ -58,7 +58,8 @@ def _autocommits(connection: _AnyConnection) -> bool:
 
 
 async def _send(connection: _AnyConnection, statement: str, *parameters: str) -> object:
-    cursor: Any = (psycopg.Cursor if isinstance(connection, psycopg.Connection) else psycopg.AsyncCursor)(connection, row_factory=tuple_row)  # type: ignore[arg-type]
+    kind: Any = psycopg.Cursor if isinstance(connection, psycopg.Connection) else psycopg.AsyncCursor
+    cursor = kind(connection, row_factory=tuple_row)
     if statement != _sql.DEFINE_CLAIM:
         await resolve(cursor.execute(statement, parameters or None, prepare=False))
         return (await resolve(cursor.fetchall()))[0][0] if _sql.has_value(statement) else None
