@@ -25,14 +25,14 @@ use super::{
         session::Session,
     },
     guard::{
-        activate, blockers,
+        activate, blockers, checked,
         context::Context,
         ddl::Definer,
         definer::{DefinerPlan, Definers},
         install::{self, InstallScope},
         installed::{self, Installed, Table},
         keys, observed, opening, routines, side_effects,
-        template::{ROLE, SCHEMA, Version},
+        template::{CHECKED_PROCEDURES, ROLE, SCHEMA, Template, Version},
     },
     monitor::poll,
     proof::{probes, shared_canary},
@@ -55,7 +55,7 @@ pub(super) async fn examine(
         let installed = context.read(&mut session).await?;
         has_guard = installed.has_guard();
         let has_keys = request.moved_by != MovedBy::Operator
-            && has_database_epochs.unwrap_or_else(|| installed.has_keys());
+            && has_database_epochs.unwrap_or_else(|| installed.has_keys() || !context.template.has_tables);
         let latest = &context.with_keys(has_keys);
         let context = &latest.as_installed(&installed);
         let examiner =
@@ -172,8 +172,10 @@ impl Examiner<'_> {
         let altered: Vec<_> = missing.into_iter().chain(installed.alterations(template)).collect();
         let is_outdated =
             |table: &Table| !table.is_by_wildcard && !installed.is_current(template, &table.name);
-        self.report.voids_proof |=
-            !altered.is_empty() || !installed.missing.is_empty() || installed.tables.iter().any(is_outdated);
+        self.report.voids_proof |= !altered.is_empty()
+            || installed.lacks_checks(template)
+            || !installed.missing.is_empty()
+            || installed.tables.iter().any(is_outdated);
         let examination = &mut *self.report;
         examination.fence = installed.row.as_ref().and_then(|row| row.fence(template));
         let finding = (!altered.is_empty() && !self.request.repair).then(|| {
@@ -188,7 +190,7 @@ impl Examiner<'_> {
         let Context { spec, template, .. } = self.context;
         let (session, examination) = (&mut self.session, &mut *self.report);
         let own = OwnGrants::read(session).await?;
-        own.require_full_view()?;
+        own.require_full_view(template.has_tables)?;
         let privileges = Privileges::read(session).await?;
         // The guard's role is not active while the operator reads the catalogue.
         let is_hidden = |table: &&Table| {
@@ -213,7 +215,7 @@ impl Examiner<'_> {
         let unlisted = findings.logins.problem("mysql", !spec.shared_tables.is_empty(), &findings.bypasses);
         examination.findings.extend(findings.bypasses);
         examination.findings.advise(unlisted.filter(|_| template.mode == GuardMode::Observe));
-        examination.findings.extend(server_bypasses(session, &self.server, template.has_keys).await?);
+        examination.findings.extend(server_bypasses(session, &self.server, template).await?);
         if audit.is_partial {
             return Err(Error::catalogue_busy());
         }
@@ -330,6 +332,9 @@ impl Examiner<'_> {
         let unguarded = installed.tables.iter().find(|table| !installed.is_current(template, &table.name));
         let problem = unguarded.map(|table| format!("table {} has no guard yet", table.name));
         problem
+            .or_else(|| {
+                installed.lacks_checks(template).then(|| "transactions are not checked yet".to_owned())
+            })
             .or_else(|| installed.alterations(template).pop())
             .map_or(Ok(()), |text| Err(Error::refused(text)))
     }
@@ -351,13 +356,13 @@ impl Examiner<'_> {
         let (context, session) = (self.context, &mut self.session);
         let (template, examination) = (&context.template, &mut *self.report);
         // The count comes second, because collecting adds to it. It is reported even if a log is locked.
-        let collected = observed::collect(session, template, &self.installed.tables).await;
+        let collected = observed::collect(session, template, &self.installed).await;
         examination.refused = observed::count(session, template).await?;
         collected?;
         let last_claim = observed::last_claim(session, template).await?;
         examination.last_claim_at = last_claim.as_ref().map(|last| last.at);
-        if template.has_other_writers() && !observed::is_claim_seen(session, template).await? {
-            examination.findings.push(sql_rules::no_claim_seen("user", "spec.mysql.writerUsers"));
+        if template.needs_claim_evidence() && !observed::is_claim_seen(session, template).await? {
+            examination.findings.push(no_claim_seen(template));
         }
         if template.mode == GuardMode::Observe {
             examination.last_refused = observed::last(session, template).await?;
@@ -367,6 +372,7 @@ impl Examiner<'_> {
         if let Some(row) = self.installed.row.as_ref().filter(|row| row.has_keys()) {
             cleaned = keys::sweep(context, session).await.and(cleaned);
             examination.keys = Some(keys::summary(session, template, row).await?);
+            examination.findings.add_notes(keys::unchecked_claims(session, template).await?);
         }
         examination
             .findings
@@ -380,8 +386,14 @@ impl Examiner<'_> {
         if let Some(transaction) = blockers::await_prepared(session).await? {
             return Err(Error::refused(format!("the proof waits for {transaction}")));
         }
+        if !context.template.has_tables {
+            checked::require_no_standby_transaction(session, &context.template).await?;
+        }
         activate::await_replica(session, &context.template).await?;
         let answers = self.report.answers.insert(ProbeResults::default());
+        if context.template.is_checked() {
+            probes::on_enter(session, &context.template, answers).await?;
+        }
         let probed = probes::on_tables(session, &context.template, &self.installed, answers).await;
         // A guard that was opened meanwhile has rightly admitted the probes without a claim.
         if installed::is_open(session, &context.template).await? {
@@ -393,20 +405,33 @@ impl Examiner<'_> {
     }
 }
 
+fn no_claim_seen(template: &Template) -> Finding {
+    if template.has_tables {
+        return sql_rules::no_claim_seen("user", "spec.mysql.writerUsers");
+    }
+    let detail = "no user in spec.mysql.writerUsers has called fencedlock.take_checked yet, so the workers may be \
+                  running without the library: run a worker once";
+    Finding::limit(LimitName::NoClaimSeen, detail)
+}
+
 /// Fails if a declared user does not exist or cannot work with the guard.
 fn check_users(context: &Context, privileges: &Privileges, operator: &str) -> Result<()> {
     let spec = &context.spec;
     let writers = spec.writer_users.iter().map(|user| ("writerUsers", user));
+    let procedures = if context.template.is_checked() { &CHECKED_PROCEDURES[..] } else { &["take_key"] };
     for (field, user) in writers.chain(spec.shared_with.iter().map(|user| ("sharedWith", user))) {
-        let procedure = QualifiedName::new(SCHEMA, "take_key");
+        let may_call = |name: &&str| {
+            privileges.has_any(
+                user,
+                PrivilegeTarget::Routine(&QualifiedName::new(SCHEMA, *name)),
+                &["EXECUTE"],
+            )
+        };
         let (fault, problem) = if user == operator {
             (None, "is the operator's user: give the operator a user of its own")
         } else if field == "writerUsers" && !privileges.users.contains(user) {
             (Some(SetupFault::RoleMissing), "does not exist: give the user name without a host")
-        } else if context.template.has_keys
-            && field == "writerUsers"
-            && !privileges.has_any(user, PrivilegeTarget::Routine(&procedure), &["EXECUTE"])
-        {
+        } else if context.template.has_keys && field == "writerUsers" && !procedures.iter().all(may_call) {
             (
                 Some(SetupFault::PrivilegeMissing),
                 "may not take keys: apply the output of `fencedlock guard print --database-epochs`",

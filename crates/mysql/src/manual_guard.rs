@@ -20,13 +20,15 @@ use super::{
         url,
     },
     guard::{
-        copy, install, removal, side_effects,
+        copy, install,
+        removal::{self, Removed},
+        side_effects,
         template::{EVENTS, ROLE, SCHEMA, Template, Version, trigger_definition},
     },
 };
 
 /// MariaDB ignores the executable comment.
-const GLOBAL_PRIVILEGES: &str = "process, references /*!80029 , xa_recover_admin */";
+const XA_PRIVILEGE: &str = "/*!80029 , xa_recover_admin */";
 /// The administrator of a managed service may not grant ALL.
 const SCHEMA_PRIVILEGES: &str =
     "select, insert, update, delete, create, drop, trigger, create routine, alter routine, execute";
@@ -98,9 +100,9 @@ impl ManualGuard for MySqlManualGuard {
             let template = Template::named(request.namespace, request.boundary, "");
             let removed = async {
                 let session = &mut connect(request.connection).await?.0;
-                let tables = removal::remove(session, &template).await?;
-                let warning = if tables.is_empty() { warn_of_other_guards(session).await } else { None };
-                Ok(GuardRemoval { summary: describe_removed(&template, &tables), warning })
+                let removed = removal::remove(session, &template).await?;
+                let warning = if removed.is_nothing() { warn_of_other_guards(session).await } else { None };
+                Ok(GuardRemoval { summary: describe_removed(&template, &removed), warning })
             };
             removed.await.map_err(|error| explain(&error, TO_REMOVE))
         })
@@ -111,11 +113,11 @@ impl ManualGuard for MySqlManualGuard {
             let template = Template::named(request.namespace, request.boundary, "");
             let purged = async {
                 let session = &mut connect(request.connection).await?.0;
-                let tables = removal::remove(session, &template).await?;
+                let removed = removal::remove(session, &template).await?;
                 let highest_epoch = removal::delete_fence(session, &template).await?;
-                let is_unknown = tables.is_empty() && highest_epoch.is_none();
+                let is_unknown = removed.is_nothing() && highest_epoch.is_none();
                 let warning = if is_unknown { warn_of_other_guards(session).await } else { None };
-                let removal = GuardRemoval { summary: describe_removed(&template, &tables), warning };
+                let removal = GuardRemoval { summary: describe_removed(&template, &removed), warning };
                 Ok::<_, Error>((removal, highest_epoch, removal::drop_schema(session).await))
             };
             let (mut removal, highest_epoch, schema) =
@@ -180,16 +182,21 @@ fn explain(error: &Error, remedy: &str) -> String {
     if error.is_denied() {
         format!("{error}: {remedy}")
     } else if error.is_busy() {
-        format!("{error}: an open transaction uses a guarded table. Repeat the command once it has ended")
+        format!(
+            "{error}: an open transaction uses a guarded table or key. Repeat the command once it has ended"
+        )
     } else {
         error.to_string()
     }
 }
 
-fn describe_removed(template: &Template, tables: &BTreeSet<QualifiedName>) -> String {
-    let boundary = &template.boundary;
-    if tables.is_empty() {
+fn describe_removed(template: &Template, removed: &Removed) -> String {
+    let (boundary, tables) = (&template.boundary, &removed.tables);
+    if removed.is_nothing() {
         return format!("no table of this server has a guard of {boundary}");
+    }
+    if tables.is_empty() {
+        return format!("removed the guard of {boundary}: its transactions are no longer checked");
     }
     format!("removed the guard of {boundary}: any user with write privileges can write to {}", list(tables))
 }
@@ -241,9 +248,11 @@ fn operator_grants(template: &Template, spec: &MySqlBoundary, operator: &str) ->
     let writers = spec.writer_users.iter().map(|writer| may_take_keys(template, &account((writer, "%"))));
     let role_grants =
         format!("grant {ROLE_PRIVILEGES} on {SCHEMA}.* to {ROLE};\n{}", on_triggers(spec, ROLE));
+    // It shows the operator every table and foreign key.
+    let references = if template.has_tables { ", references" } else { "" };
     format!(
         "\n-- The users must exist. Change the host of an account that is not '%'.\n\
-         grant {GLOBAL_PRIVILEGES} on *.* to {operator};\n\
+         grant process{references} {XA_PRIVILEGE} on *.* to {operator};\n\
          grant select on mysql.* to {operator};\n\
          grant select on performance_schema.* to {operator};\n\
          grant {SCHEMA_PRIVILEGES} on {SCHEMA}.* to {operator};\n{}{}{}\n{}",
@@ -269,6 +278,12 @@ fn worker_user(template: &Template, spec: &MySqlBoundary, worker: &str) -> Strin
 
 /// The triggers and what they call, for a server on which the operator may not create them.
 fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> String {
+    let (create_tables, create_rows) = (template.create_tables(), install::create_rows(template));
+    if !template.has_tables {
+        return format!(
+            "\n-- The operator does the rest itself, and creates the procedures.\n{create_tables};\n{create_rows};\n"
+        );
+    }
     let named = spec.declared().names().filter(|(_, name)| *name != "*");
     let mut tables: Vec<_> =
         named.map(|(schema, name)| (template.clone(), QualifiedName::new(schema, name))).collect();
@@ -328,9 +343,7 @@ fn installation(template: &Template, spec: &MySqlBoundary, operator: &str) -> St
          -- Only the operator can guard the tables of \"*\".\n\
          -- A table's other users wait with CREATE TRIGGER, so it fails with error 1205 after a second. Try again.\n\
          set session lock_wait_timeout = 1;\n\
-         {SQL_MODE};\n{};\n{};\n\ndelimiter $$\n{}\n$$\ndelimiter ;\n",
-        template.create_tables(),
-        install::create_rows(template),
+         {SQL_MODE};\n{create_tables};\n{create_rows};\n\ndelimiter $$\n{}\n$$\ndelimiter ;\n",
         statements.join("\n$$\n")
     )
 }

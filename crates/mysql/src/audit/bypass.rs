@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencedlock_core::api::{Fix, FixExt, LimitName, MySqlBoundary, REASON_TO_WRITE};
+use fencedlock_core::api::{Fix, FixExt, LimitName, MySqlBoundary, MySqlBoundaryExt, REASON_TO_WRITE};
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{
     RefusedLogins, RefusedLoginsExt,
@@ -301,6 +301,11 @@ impl<'a> CatalogueFacts<'a> {
     }
 
     fn limit(&self) -> Option<Finding> {
+        if !self.spec.declared().has_tables() {
+            let detail = "the boundary lists no table, so a write outside a checked transaction is admitted: add \
+                          spec.mysql.sharedTables, or accept the limit in spec.riskAcceptance.covers";
+            return Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail));
+        }
         let cause = self.spec.writer_users.iter().find_map(|writer| {
             if self.spec.shared_with.contains(writer) {
                 return Some(format!(

@@ -151,7 +151,7 @@ impl Candidates {
 impl Inventory {
     async fn read(context: &Context) -> Result<Self> {
         let session = &mut context.connect().await?;
-        OwnGrants::read(session).await?.require_full_view()?;
+        OwnGrants::read(session).await?.require_full_view(true)?;
         let privileges = Privileges::read(session).await?;
         let triggers = Trigger::read(session, "trigger_name like 'fencedlock%' and action_timing = 'BEFORE'")
             .await?

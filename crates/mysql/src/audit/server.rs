@@ -2,15 +2,19 @@
 
 use fencedlock_rules::finding::Finding;
 
-use crate::connection::{error::Result, server::Server, session::Session};
+use crate::{
+    connection::{error::Result, server::Server, session::Session},
+    guard::template::Template,
+};
 
 /// The ways in which the server's settings and use let a write pass the guard's checks.
 pub(crate) async fn server_bypasses(
     session: &mut Session,
     server: &Server,
-    has_keys: bool,
+    template: &Template,
 ) -> Result<Vec<Finding>> {
-    let uses_xa = has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
+    let uses_xa =
+        template.has_keys && (server.has_used_xa() || !session.query("xa recover").await?.is_empty());
     let all = [
         (
             server.is_replica(),
@@ -23,7 +27,7 @@ pub(crate) async fn server_bypasses(
              them: stop using XA and restart the server, or give the lock a Lease",
         ),
         (
-            server.hides_snapshots(),
+            template.has_tables && server.hides_snapshots(),
             "with binlog_format MIXED, the guard cannot refuse a snapshot that is older than its claim, so an \
              update can be lost: set it to ROW, and restart the workers, whose open connections are then refused",
         ),

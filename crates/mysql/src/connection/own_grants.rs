@@ -52,11 +52,12 @@ impl OwnGrants {
         self.has(privilege, GLOBAL) && !self.lines.iter().any(is_revoked)
     }
 
-    /// Fails unless the catalogue shows this session every table, foreign key, routine and session. It hides the
-    /// others without an error, and the audit would then find nothing.
-    pub(crate) fn require_full_view(&self) -> Result<()> {
+    /// Fails unless the catalogue shows this session every routine and session, and with `of_tables` every table and
+    /// foreign key. It hides the others without an error, and the audit would then find nothing.
+    pub(crate) fn require_full_view(&self, of_tables: bool) -> Result<()> {
+        let tables = of_tables.then_some(&["REFERENCES"][..]);
         let routines = (self.flavor == Flavor::MySql).then_some(&["SHOW_ROUTINE", "SELECT"][..]);
-        let mut needed = [&["REFERENCES"][..], &["PROCESS"]].into_iter().chain(routines);
+        let mut needed = [tables, Some(&["PROCESS"][..]), routines].into_iter().flatten();
         needed.find(|any| !any.iter().any(|name| self.has_everywhere(name))).map_or(Ok(()), |missing| {
             Err(Error::setup(SetupFault::PrivilegeMissing, format!(
                 "the operator's user needs {} on *.* to read the whole catalogue: apply the output of `fencedlock \
@@ -81,7 +82,7 @@ mod tests {
         ] {
             let lines = ["GRANT SELECT, PROCESS, REFERENCES ON *.* TO a@%", revoke].map(str::to_owned).into();
             assert_eq!(
-                OwnGrants { lines, flavor: Flavor::MySql }.require_full_view().is_ok(),
+                OwnGrants { lines, flavor: Flavor::MySql }.require_full_view(true).is_ok(),
                 is_full,
                 "{revoke}"
             );

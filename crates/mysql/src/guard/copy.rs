@@ -8,25 +8,24 @@ use std::collections::BTreeSet;
 use fencedlock_core::api::GuardMode;
 
 use super::{
+    checked,
     ddl::{self, Definer},
     install,
-    installed::{Installed, Record, Trigger, server_process, unless_missing},
+    installed::{CHECKED_DIVIDER, Installed, Record, Trigger, server_process, unless_missing},
     opening, removal, routines,
-    template::{LOCK_WAIT, Routine, SCHEMA, Template, guard_of},
+    template::{ENTER, LOCK_WAIT, Routine, SCHEMA, Template, guard_of},
 };
 use crate::connection::{
     error::{Error, Result},
     privileges::{PrivilegeTarget, Privileges, user_of},
-    quote::{QualifiedName, identifier},
+    quote::{QualifiedName, identifier, literal},
     session::Session,
 };
 
 /// The procedures of a copy without fences. As after the removal of a guard, every take succeeds.
-const UNGUARDED_PROCEDURES: [&str; 3] = [
-    "select 0 as ticket",
-    "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim",
-    "begin end",
-];
+const UNGUARDED_PROCEDURES: [&str; 5] =
+    ["select 0 as ticket", UNGUARDED_TAKE, "begin end", UNGUARDED_TAKE, "set @fencedlock_claim = claims"];
+const UNGUARDED_TAKE: &str = "select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim";
 
 /// Opens the guards of one schema or of all. Returns their names.
 pub(crate) async fn open(
@@ -71,7 +70,11 @@ pub(crate) async fn open(
         let mut doubtful: Vec<_> = triggers.iter().filter(is_of_closed).collect();
         doubtful.extend(strays.iter().copied().filter(|trigger| !is_copied(trigger)));
         if !(closed.is_empty() && doubtful.is_empty()) {
-            require_missing_definers(session, &doubtful).await?;
+            let mut definers: Vec<_> = doubtful.iter().map(|trigger| trigger.definer.clone()).collect();
+            if closed.iter().any(|(template, _)| template.is_checked()) {
+                definers.extend(definer_of_enter(session).await?);
+            }
+            require_missing_definers(session, &definers).await?;
         }
     }
     let mut names = BTreeSet::new();
@@ -95,7 +98,12 @@ pub(crate) async fn open(
         return Ok(names.into_iter().collect());
     }
     let tables: BTreeSet<_> = triggers.iter().map(|trigger| &trigger.table).collect();
-    allow_takes(session, &procedures, &tables).await?;
+    let mut targets: Vec<_> = tables.into_iter().map(PrivilegeTarget::Table).collect();
+    // A checked transaction may write any table.
+    targets.extend(
+        guards.iter().any(|(template, _)| template.is_checked()).then_some(PrivilegeTarget::AnySchema),
+    );
+    allow_takes(session, &procedures, &targets).await?;
     Ok(names.into_iter().collect())
 }
 
@@ -113,17 +121,25 @@ fn is_in(schema: &str, template: &Template, record: &Record, triggers: &[Trigger
         || record.schemas.is_empty() && !inside.is_empty() && outside.is_empty()
 }
 
-/// Fails unless the server lacks the users that these triggers run as. The original has them, also after a restart or
+async fn definer_of_enter(session: &mut Session) -> Result<Option<String>> {
+    let sql = format!(
+        "select definer from information_schema.routines where routine_schema = '{SCHEMA}' and routine_name = '{ENTER}'"
+    );
+    Ok(session.query(&sql).await?.first().map(|row| row.text(0)))
+}
+
+/// Fails unless the server lacks the accounts that the guards run as. The original has them, also after a restart or
 /// a failover, when nothing else tells it from a copy.
-async fn require_missing_definers(session: &mut Session, triggers: &[&Trigger]) -> Result<()> {
+async fn require_missing_definers(session: &mut Session, definers: &[String]) -> Result<()> {
     let users: BTreeSet<_> =
         session.query("select user from mysql.user").await?.iter().map(|row| row.text(0)).collect();
-    let reason =
-        match triggers.iter().map(|trigger| user_of(&trigger.definer)).find(|user| users.contains(*user)) {
-            Some(user) => format!("it has the user {user:?}, which the guard's triggers run as"),
-            None if triggers.is_empty() => "it has a guard, but shows none of its triggers".to_owned(),
-            None => return Ok(()),
-        };
+    let reason = match definers.iter().map(|definer| user_of(definer)).find(|user| users.contains(*user)) {
+        Some(user) => format!("it has the user {user:?}, which the guard runs as"),
+        None if definers.is_empty() => {
+            "it has a guard, but shows none of its triggers or procedures".to_owned()
+        }
+        None => return Ok(()),
+    };
     Err(Error::refused(format!(
         "this server may be the original: {reason}. Check FENCEDLOCK_DATABASE_URL, and add --confirm-copy if it leads \
          to a test copy"
@@ -136,8 +152,9 @@ fn is_guard_id(text: &str) -> bool {
 
 /// The server's guards, each as it is declared in an opened copy.
 async fn read_guards(session: &mut Session) -> Result<Vec<(Template, Record)>> {
-    let sql =
-        format!("select boundary, lock_name, record, key_lock from {SCHEMA}.guards where not is_removed");
+    let sql = format!(
+        "select boundary, lock_name, record, key_lock, key_writers from {SCHEMA}.guards where not is_removed"
+    );
     let mut guards = Vec::new();
     for row in unless_missing(session.query(&sql).await)? {
         // A canary has no boundary.
@@ -146,6 +163,7 @@ async fn read_guards(session: &mut Session) -> Result<Vec<(Template, Record)>> {
             template.lock = row.text(1);
             template.mode = GuardMode::Enforce;
             template.has_keys = row.optional(3).is_some();
+            template.has_transactions = row.text(4).starts_with(CHECKED_DIVIDER);
             guards.push((template, serde_json::from_str(&row.text(2)).unwrap_or_default()));
         }
     }
@@ -170,10 +188,14 @@ async fn open_guard(
     opening::mark_open(session, template).await?;
     install::save(session, template, record, &opened).await?;
     // Without a list of writers, any user may take keys.
+    let anyone = if template.is_checked() { literal(CHECKED_DIVIDER) } else { "null".to_owned() };
     session
-        .run(&format!("update {SCHEMA}.guards set key_writers = null where id = {}", template.key()))
+        .run(&format!("update {SCHEMA}.guards set key_writers = {anyone} where id = {}", template.key()))
         .await?;
-    routines::create(session, &template.check(), Definer::Login).await?;
+    session.run(&format!("{} and not is_enforced", checked::delete_mode(template))).await?;
+    if !(template.is_checked() && opened.tables.is_empty()) {
+        routines::create(session, &template.check(), Definer::Login).await?;
+    }
     for table in &opened.tables {
         install::guard_table(session, template, &Installed::default(), table, Definer::Login).await?;
     }
@@ -186,11 +208,11 @@ async fn open_guard(
     session.unlock(&template.install_lock()).await
 }
 
-/// Replaces the workers' procedures, and lets every user who may write one of these tables call them.
+/// Replaces the workers' procedures, and lets every user who may write one of these targets call them.
 async fn allow_takes(
     session: &mut Session,
     procedures: &[Routine],
-    tables: &BTreeSet<&QualifiedName>,
+    targets: &[PrivilegeTarget<'_>],
 ) -> Result<()> {
     session.run(&format!("create schema if not exists {SCHEMA}")).await?;
     for procedure in procedures {
@@ -200,9 +222,8 @@ async fn allow_takes(
     // MariaDB's roles have no host.
     for row in session.query("select user, host from mysql.user where length(host) > 0").await? {
         let (user, host) = (row.text(0), row.text(1));
-        let may_write = tables.iter().any(|table| {
-            privileges.has_any(&user, PrivilegeTarget::Table(table), &["INSERT", "UPDATE", "DELETE"])
-        });
+        let may_write =
+            targets.iter().any(|target| privileges.has_any(&user, *target, &["INSERT", "UPDATE", "DELETE"]));
         if may_write && !privileges.has_any(&user, PrivilegeTarget::Routine(&take), &["EXECUTE"]) {
             session
                 .run(&format!("grant execute on {SCHEMA}.* to {}@{}", identifier(&user), identifier(&host)))

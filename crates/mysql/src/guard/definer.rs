@@ -11,7 +11,7 @@ use super::{
     context::Context,
     ddl::Definer,
     installed::{Installed, Trigger},
-    template::{ROLE, SCHEMA, Template},
+    template::{PROCEDURES, ROLE, SCHEMA, Template},
 };
 use crate::connection::{
     error::Result,
@@ -156,7 +156,11 @@ impl Definers {
         };
         // No routine has an empty name, so only a grant on the schema covers it.
         self.flavor == Flavor::MySql
-            && self.privileges.users.iter().any(|user| may_call(user, "take_key") && !may_call(user, ""))
+            && self
+                .privileges
+                .users
+                .iter()
+                .any(|user| PROCEDURES.iter().any(|name| may_call(user, name)) && !may_call(user, ""))
     }
 
     /// Describes what fails because of a definer, if anything does.

@@ -8,19 +8,19 @@ use fencedlock_core::api::{GuardMode, MySqlBoundaryExt};
 use fencedlock_store::{Activation, Owner, StoreError};
 
 use super::{
-    activate,
+    activate, checked,
     context::Context,
     ddl::{self, Definer},
     definer::{DefinerPlan, Definers},
     installed::{GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
-    keys, opening, routines, side_effects,
-    template::{LOCK_WAIT, SCHEMA, Template, trigger_definition},
+    keys, opening, removal, routines, side_effects,
+    template::{CHECKED_PROCEDURES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition},
 };
 use crate::connection::{
     error::{DUPLICATE_ENTRY, Error, Result, TRIGGER_EXISTS},
     quote::{QualifiedName, literal},
     server::Server,
-    session::Session,
+    session::{Flavor, Session},
 };
 
 /// The named lock that keeps a purge from dropping the common tables while a guard is added to them.
@@ -68,6 +68,11 @@ async fn install_locked(
     let context = &if is_everything { context.clone() } else { context.as_installed(&installed) };
     let template = &context.template;
     context.require_current(&installed).await?;
+    if !template.has_tables && !template.is_checked() {
+        return Err(Error::refused(
+            "a boundary without tables needs spec.mysql.transactions, and a lock with epochs: Database",
+        ));
+    }
     // DDL on an unrelated table must not delay a takeover.
     if is_everything || installed.lacks_named_table() {
         installed.require_complete()?;
@@ -79,20 +84,21 @@ async fn install_locked(
         }
     }
     let adds_triggers = installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
+    let adds_routines = adds_triggers || template.has_keys && installed.procedures.len() < PROCEDURES.len();
     let definer = match scope {
         InstallScope::Everything(plan) => {
             plan.mark_outdated(&mut installed);
             plan.definer
         }
-        InstallScope::Activation if adds_triggers => Definers::choose(session, &installed).await?,
+        InstallScope::Activation if adds_routines => Definers::choose(session, &installed).await?,
         InstallScope::Activation => Definer::Login,
     };
     let row = prepare_rows(context, session, &installed).await?;
     let mut record = begin_record(context, session, &installed, &row).await?;
 
     if template.has_keys {
-        create_procedures(session, template, &installed, definer).await?;
-        keys::enable(context, session, &row).await.map_err(|error| match error.number() {
+        create_procedures(context, session, &installed, definer).await?;
+        keys::enable(context, session, &installed, &row).await.map_err(|error| match error.number() {
             Some(DUPLICATE_ENTRY) => Error::refused("another write boundary issues this lock's epochs"),
             _ => error,
         })?;
@@ -116,6 +122,12 @@ async fn install_locked(
     let result = guard_tables(context, session, &installed, (scope, definer), &mut record).await;
     save(session, template, &before, &record).await?;
     result?;
+    // Only now can the triggers take over from the checks of transactions.
+    if !template.has_keys {
+        checked::disable(session, template, &installed).await?;
+    } else if row.is_checked() && !template.is_checked() && is_everything && installed.missing.is_empty() {
+        keys::uncheck(context, session).await?;
+    }
     if is_everything && template.mode == GuardMode::Enforce {
         guard_canaries(session, template, &installed, definer).await?;
     }
@@ -206,20 +218,37 @@ pub(crate) async fn save(
 }
 
 async fn create_procedures(
+    context: &Context,
     session: &mut Session,
-    template: &Template,
     installed: &Installed,
     definer: Definer,
 ) -> Result<()> {
+    let template = &context.template;
+    // Only the current `take_key` tells a worker to upgrade its library, but only MariaDB replaces it atomically.
+    let wants_current = template.is_checked() && session.flavor == Flavor::MariaDb;
     for procedure in template.procedures() {
         match installed.procedures.get(&procedure.name).map(|routine| &routine.body) {
-            Some(Some(body)) if template.accepts(&procedure, body) => {}
+            Some(Some(body))
+                if *body == procedure.body || !wants_current && template.accepts(&procedure, body) => {}
             Some(None) => return Err(routines::unreadable(&procedure)),
             Some(Some(_)) => routines::replace(session, &procedure, definer).await?,
+            None if CHECKED_PROCEDURES.contains(&procedure.name.as_str())
+                && upgrade_waits(context, session, installed).await? => {}
             None => routines::create(session, &procedure, definer).await?,
         }
     }
     Ok(())
+}
+
+/// Whether a guard goes without the procedures for checked transactions for now. It does not need them, because the
+/// libraries fall back to `take_key`.
+async fn upgrade_waits(context: &Context, session: &mut Session, installed: &Installed) -> Result<bool> {
+    let template = &context.template;
+    if template.is_checked() || !installed.has_keys() {
+        return Ok(false);
+    }
+    Ok(template.version != Version::Current
+        || side_effects::unaccepted_on_replicas(context, &Server::read(session).await?).is_some())
 }
 
 /// Gives each table its triggers, and releases the tables that are no longer declared. A busy table does not
@@ -309,9 +338,17 @@ async fn release_tables(
     if installed.lacks_named_table() {
         return Ok(());
     }
-    let declared = context.spec.declared();
+    let (template, declared) = (&context.template, context.spec.declared());
+    if !template.has_tables {
+        // The operator's user may have lost its privileges too early. A hidden trigger would outlive its routines.
+        let seen: Vec<_> = installed.own_triggers(template).collect();
+        removal::require_visible(session, &record.tables, &seen).await?;
+        for trigger in installed.own_triggers(&template.canary()) {
+            ddl::drop_trigger(session, trigger).await?;
+        }
+    }
     let is_declared = |table: &QualifiedName| declared.includes(&table.schema, &table.name);
-    for trigger in installed.own_triggers(&context.template).filter(|trigger| !is_declared(&trigger.table)) {
+    for trigger in installed.own_triggers(template).filter(|trigger| !is_declared(&trigger.table)) {
         ddl::drop_trigger(session, trigger).await?;
     }
     // A table of a wildcard is forgotten once it is gone, so that a later one of that name is new.

@@ -11,7 +11,8 @@ use fencedlock_store::{Fence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
 use super::template::{
-    COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template, Version, guard_of, used_by,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template, Version, entry,
+    guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -22,6 +23,10 @@ use crate::connection::{
 /// Precedes a fence's claim until the former owner's prepared transactions have ended. No writer's claim
 /// contains it, so such a fence admits no writer.
 pub(crate) const CLOSED: char = '\n';
+
+/// Separates the names in `key_writers` of a lock with checked transactions. Otherwise a newline does, so the
+/// `take_key` of every release finds none of these names, and need not be replaced to refuse.
+pub(crate) const CHECKED_DIVIDER: &str = "\0";
 
 /// The progress of the installation, stored with the guard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +111,11 @@ impl GuardRow {
 
     pub(crate) const fn has_keys(&self) -> bool {
         self.key_lock.is_some() && !self.is_removed
+    }
+
+    /// Whether takes issue checked claims.
+    pub(crate) fn is_checked(&self) -> bool {
+        self.has_keys() && self.key_writers.starts_with(CHECKED_DIVIDER)
     }
 
     /// Whether an activation has moved the fence, and has not admitted its holder yet.
@@ -225,6 +235,13 @@ impl Table {
     }
 }
 
+/// A guard's row in `check_modes`.
+#[derive(Clone, Debug)]
+pub(crate) struct CheckMode {
+    lock: String,
+    is_enforced: bool,
+}
+
 /// The state of one boundary on the server.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Installed {
@@ -243,6 +260,7 @@ pub(crate) struct Installed {
     pub(crate) routines: BTreeMap<(String, String), InstalledRoutine>,
     /// The names of the guard's logs.
     pub(crate) logs: BTreeSet<String>,
+    pub(crate) check_mode: Option<CheckMode>,
     /// Whether the guard was opened, and admits writes without a claim.
     pub(crate) is_open: bool,
     /// Whether the server skipped a table, so that whatever is absent here may still exist.
@@ -313,8 +331,8 @@ impl Installed {
     }
 
     async fn read_own_objects(&mut self, session: &mut Session, template: &Template) -> Result<()> {
-        let own = template.own_tables().map(|table| table.name);
-        let mut names: Vec<_> = own.into_iter().chain(COMMON_TABLES.map(str::to_owned)).collect();
+        let own = template.own_tables().into_iter().map(|table| table.name);
+        let mut names: Vec<_> = own.chain(COMMON_TABLES.map(str::to_owned)).collect();
         let sql = format!(
             "select table_name from information_schema.tables where table_schema = '{SCHEMA}' and table_name in \
              ({}) and engine = 'InnoDB'",
@@ -325,6 +343,11 @@ impl Installed {
         self.unusable_own_tables = names;
         self.logs = logs(session, template).await?;
         self.is_open = self.has_guard() && is_open(session, template).await?;
+        // All rows, so that one query serves a round of checks.
+        let modes = format!("select guard, key_lock, is_enforced from {SCHEMA}.check_modes");
+        let modes = unless_missing(session.query(&modes).await)?;
+        let own_mode = modes.iter().find(|row| row.text(0) == template.id);
+        self.check_mode = own_mode.map(|row| CheckMode { lock: row.text(1), is_enforced: row.flag(2) });
         self.read_routines(session, template).await
     }
 
@@ -367,6 +390,24 @@ impl Installed {
     /// Whether a table's log and its procedure are in place.
     pub(crate) fn has_log(&self, template: &Template, table: &QualifiedName) -> bool {
         self.logs.contains(&template.log(table).name) && self.has(&template.procedure(table))
+    }
+
+    /// Whether the log of the procedure `enter` is in place.
+    pub(crate) fn has_entry_log(&self, template: &Template) -> bool {
+        self.logs.contains(&template.log(&entry()).name)
+    }
+
+    /// Whether `enter` checks the lock's claims in the template's mode.
+    pub(crate) fn has_check_mode(&self, template: &Template) -> bool {
+        let wanted = (&template.lock, template.mode == GuardMode::Enforce);
+        self.check_mode.as_ref().is_some_and(|mode| (&mode.lock, mode.is_enforced) == wanted)
+    }
+
+    /// Whether the template has checked transactions, and their rows or their log are not in place.
+    pub(crate) fn lacks_checks(&self, template: &Template) -> bool {
+        let issues_checked_claims = self.row.as_ref().is_some_and(GuardRow::is_checked);
+        template.is_checked()
+            && !(issues_checked_claims && self.has_check_mode(template) && self.has_entry_log(template))
     }
 
     pub(crate) fn record(&self) -> Record {
@@ -446,7 +487,8 @@ impl Installed {
     /// The version to compare the guard with: an earlier one that can be proven, until a table has been upgraded.
     pub(crate) fn version(&self, template: &Template) -> Version {
         let earlier = template.in_version(Version::WithoutFreshClaims).check().name;
-        let is_earlier = self.own_triggers(template).any(|trigger| trigger.used_names().contains(&earlier))
+        let is_earlier = template.has_tables
+            && self.own_triggers(template).any(|trigger| trigger.used_names().contains(&earlier))
             && !self.tables.iter().any(|table| self.has_triggers(template, &table.name));
         if is_earlier { Version::WithoutFreshClaims } else { Version::Current }
     }
@@ -484,19 +526,25 @@ impl Installed {
         if is_same_template && lacks_table {
             found.push(format!("a table in schema {SCHEMA} is missing or not InnoDB{effect}"));
         }
+        if is_same_template && self.lacks_checks(template) {
+            found.push(format!(
+                "the rows or the log that procedure {} needs were deleted or changed",
+                entry()
+            ));
+        }
         if is_same_template && template.has_keys {
             let procedures = template.procedures().into_iter();
             let changed = procedures.filter(|wanted| match self.procedures.get(&wanted.name) {
                 Some(routine) => routine.body.as_ref().is_some_and(|body| !template.accepts(wanted, body)),
-                None => true,
+                None => template.is_checked() || !CHECKED_PROCEDURES.contains(&wanted.name.as_str()),
             });
             found.extend(changed.map(|wanted| format!("procedure {SCHEMA}.{} was changed", wanted.name)));
         }
         found
     }
 
-    /// A digest of the guard's triggers and of what they use. It changes when one is recreated, even with the same
-    /// text.
+    /// A digest of the guard's triggers, of what they use, and of what checks transactions. It changes when one is
+    /// recreated, even with the same text.
     pub(crate) fn trigger_digest(&self, template: &Template) -> String {
         let mut texts = vec![self.is_open.to_string()];
         for trigger in self.own_triggers(template) {
@@ -508,6 +556,10 @@ impl Installed {
                 let routines = routines.map(|routine| routine.map(|r| (&r.body, &r.modified_at)));
                 texts.push(format!("{routines:?} {}", self.logs.contains(&name)));
             }
+        }
+        for name in CHECKED_PROCEDURES.into_iter().filter(|_| template.is_checked()) {
+            let routine = self.procedures.get(name).map(|routine| (&routine.body, &routine.modified_at));
+            texts.push(format!("{routine:?} {}", self.lacks_checks(template)));
         }
         hash(texts.iter().map(String::as_str))
     }

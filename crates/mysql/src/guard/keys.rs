@@ -6,11 +6,11 @@ use fencedlock_core::{api::KeyFences, epoch::Epoch, with_fields};
 use fencedlock_store::{Activation, StoreError, blocked, sql_rules};
 
 use super::{
-    blockers,
+    blockers, checked,
     context::Context,
-    installed::GuardRow,
+    installed::{CHECKED_DIVIDER, GuardRow, Installed},
     observed,
-    template::{SCHEMA, Template},
+    template::{CHECKED_SUFFIX, SCHEMA, Template},
 };
 use crate::connection::{
     error::{Error, Result},
@@ -26,7 +26,14 @@ const BUDGET: Duration = Duration::from_secs(15);
 const TAKE_MARGIN: Duration = Duration::from_secs(30);
 
 /// Lets `writers` take keys. If the guard had no keys before, all earlier claims are voided first.
-pub(crate) async fn enable(context: &Context, session: &mut Session, row: &GuardRow) -> Result<()> {
+///
+/// Claims that are checked stay so, because the triggers that replace the checks may not exist yet: see [`uncheck`].
+pub(crate) async fn enable(
+    context: &Context,
+    session: &mut Session,
+    installed: &Installed,
+    row: &GuardRow,
+) -> Result<()> {
     let template = &context.template;
     if row.key_lock.as_ref() != Some(&template.lock) {
         let fence = format!("{SCHEMA}.fences");
@@ -47,28 +54,42 @@ pub(crate) async fn enable(context: &Context, session: &mut Session, row: &Guard
             format!("set epoch = greatest(epoch, {issued}), ticket_floor = epoch where guard = {key}");
         session.run(&format!("update {fence} {raise}")).await?;
         void_claims(context, session, u64::MAX).await?;
+        // This fails if another guard has the lock, whose mode must not be replaced.
+        session.run(&allow_takes(template, &[], false, 1)).await?;
     }
-    let timeout = (context.patience() + TAKE_MARGIN).as_secs();
-    let writers = writer_lines(&template.writers);
+    checked::enable(session, template, installed).await?;
+    let (timeout, is_checked) = (take_timeout(context), template.is_checked() || row.is_checked());
+    let writers = writer_list(&template.writers, is_checked);
     if row.key_lock.as_ref() != Some(&template.lock)
         || (row.take_timeout, &row.key_writers) != (timeout, &writers)
     {
-        session.run(&allow_takes(template, &template.writers, timeout)).await?;
+        session.run(&allow_takes(template, &template.writers, is_checked, timeout)).await?;
     }
     Ok(())
 }
 
-fn writer_lines(writers: &[String]) -> String {
-    format!("\n{}\n", writers.join("\n"))
+/// Lets takes issue claims that only triggers check.
+pub(crate) async fn uncheck(context: &Context, session: &mut Session) -> Result<()> {
+    let template = &context.template;
+    session.run(&allow_takes(template, &template.writers, false, take_timeout(context))).await
+}
+
+fn take_timeout(context: &Context) -> u64 {
+    (context.patience() + TAKE_MARGIN).as_secs()
+}
+
+fn writer_list(writers: &[String], is_checked: bool) -> String {
+    let divider = if is_checked { CHECKED_DIVIDER } else { "\n" };
+    format!("{divider}{}{divider}", writers.join(divider))
 }
 
 /// The statements that let `writers` take this guard's keys, in place of a removed guard of the same lock.
-pub(crate) fn allow_takes(template: &Template, writers: &[String], timeout: u64) -> String {
+pub(crate) fn allow_takes(template: &Template, writers: &[String], is_checked: bool, timeout: u64) -> String {
     let lock = literal(&template.lock);
     format!(
         "update {SCHEMA}.guards set key_lock = null where key_lock = {lock} and is_removed; update {SCHEMA}.guards \
          set key_lock = {lock}, key_writers = {}, take_timeout = {timeout} where id = {}",
-        literal(&writer_lines(writers)),
+        literal(&writer_list(writers, is_checked)),
         template.key()
     )
 }
@@ -173,6 +194,20 @@ pub(crate) async fn sweep(context: &Context, session: &mut Session) -> Result<()
         }
     }
     Ok(())
+}
+
+/// A warning if a guard without triggers has a claim from before `transactions` was declared.
+pub(crate) async fn unchecked_claims(session: &mut Session, template: &Template) -> Result<Option<String>> {
+    if template.has_tables {
+        return Ok(None);
+    }
+    let sql = format!(
+        "select 1 from {SCHEMA}.key_fences where guard = {} and claim not like '%{CHECKED_SUFFIX}' limit 1",
+        template.key()
+    );
+    let note = "a key still has a claim from before spec.mysql.transactions, which nothing checks without triggers: \
+                restart the workers that have run since then";
+    Ok((!session.query(&sql).await?.is_empty()).then(|| note.to_owned()))
 }
 
 pub(crate) async fn summary(session: &mut Session, template: &Template, row: &GuardRow) -> Result<KeyFences> {

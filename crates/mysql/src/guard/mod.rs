@@ -2,6 +2,7 @@
 
 pub(crate) mod activate;
 pub(crate) mod blockers;
+pub(crate) mod checked;
 pub(crate) mod context;
 pub(crate) mod copy;
 pub(crate) mod ddl;

@@ -17,8 +17,8 @@ use k8s_openapi::{
 };
 
 use super::{
-    installed::{self, Table, unless_missing},
-    template::{IS_RECORD, SCHEMA, Template, slot_of},
+    installed::{self, Installed, unless_missing},
+    template::{IS_RECORD, SCHEMA, Template, entry, slot_of},
 };
 use crate::connection::{
     error::Result,
@@ -126,16 +126,18 @@ async fn logs_with(session: &mut Session, logs: &[QualifiedName], condition: &st
     Ok(found)
 }
 
-/// Moves the committed records from the logs of these tables to the guard's tables of refusals and claims. It can
+/// Moves the committed records from the logs to the guard's tables of refusals and claims. It can
 /// be interrupted, and run by several replicas at once.
-pub(crate) async fn collect(session: &mut Session, template: &Template, tables: &[Table]) -> Result<()> {
-    let logs: Vec<_> = tables.iter().map(|table| template.log(&table.name)).collect();
+pub(crate) async fn collect(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+    let mut tables: Vec<_> = installed.tables.iter().map(|table| table.name.clone()).collect();
+    tables.extend(installed.has_entry_log(template).then(entry));
+    let logs: Vec<_> = tables.iter().map(|table| template.log(table)).collect();
     let pending = logs_with(session, &logs, IS_RECORD).await?;
     for (log, table) in pending.into_iter().filter_map(|index| logs.get(index).zip(tables.get(index))) {
         loop {
             let (count, ids) = next_batch(session, log, IS_RECORD).await?;
             if count > 0 {
-                copy_records(session, template, &table.name, &ids).await?;
+                copy_records(session, template, table, &ids).await?;
                 delete_ids(session, log, &ids).await?;
             }
             if count < BATCH {
@@ -222,13 +224,24 @@ pub(crate) async fn last(session: &mut Session, template: &Template) -> Result<O
     }))
 }
 
-/// Whether one of the present writer users has written with a valid claim.
-pub(crate) async fn is_claim_seen(session: &mut Session, template: &Template) -> Result<bool> {
-    let (table, writers) = (template.claims_seen().quoted(), template.writers_hash());
-    let rows = session.query(&format!("select 1 from {table} where writers = {writers} limit 1")).await;
-    if !unless_missing(rows)?.is_empty() {
-        return Ok(true);
+/// The records of the present writer users' claims, as a table with a WHERE clause. Without triggers, that is the last
+/// take. With triggers, a take does not show that its claim reaches them.
+fn claim_records(template: &Template) -> String {
+    if template.has_tables {
+        return format!("{} where writers = {}", template.claims_seen().quoted(), template.writers_hash());
     }
+    let logins = list(template.writers.iter().map(|user| literal(user)).chain(["null".to_owned()]));
+    format!("{SCHEMA}.checked_takes where guard = {} and login in ({logins})", template.key())
+}
+
+/// Whether one of the present writer users has had a valid claim.
+pub(crate) async fn is_claim_seen(session: &mut Session, template: &Template) -> Result<bool> {
+    let rows = session.query(&format!("select 1 from {} limit 1", claim_records(template))).await;
+    let is_recorded = !unless_missing(rows)?.is_empty();
+    if is_recorded || !template.has_tables {
+        return Ok(is_recorded);
+    }
+    let writers = template.writers_hash();
     let names = installed::logs(session, template).await?;
     let logs: Vec<_> = names.into_iter().map(|name| QualifiedName::new(SCHEMA, name)).collect();
     match logs_with(session, &logs, &format!("note = {writers} and {IS_RECORD}")).await {
@@ -246,13 +259,11 @@ pub(crate) struct LastClaim {
 }
 
 pub(crate) async fn last_claim(session: &mut Session, template: &Template) -> Result<Option<LastClaim>> {
-    let (table, writers) = (template.claims_seen().quoted(), template.writers_hash());
     let now = Timestamp::now();
     let server_now = session.one(&format!("set @now = uuid(); select {}", ticks_of("@now"))).await?.number(0);
     // A record from the future, after the clock was set back, would hide a silence.
     let ticks = ticks_of("id");
-    let sql =
-        format!("select max({ticks}) from {table} where writers = {writers} and {ticks} <= {server_now}");
+    let sql = format!("select max({ticks}) from {} and {ticks} <= {server_now}", claim_records(template));
     let ticks = session.one(&sql).await?.number(0);
     let age = i64::try_from(server_now.saturating_sub(ticks) / 10).map(SignedDuration::from_micros);
     let at = age.ok().and_then(|age| now.checked_sub(age).ok());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    activate, ddl,
+    activate, checked, ddl,
     install::SCHEMA_LOCK,
     installed::{self, GuardRow, Trigger, unless_missing},
     template::{COMMON_TABLES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, drop_routine},
@@ -54,24 +54,42 @@ async fn run_each(session: &mut Session, statements: Vec<String>) -> Result<()> 
     Ok(())
 }
 
-/// Removes a guard, and returns the tables that it guarded. The fence keeps its epoch but no claim, and
-/// takes of keys always succeed afterwards. The session keeps the lock of the installation.
-pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result<BTreeSet<QualifiedName>> {
+/// What a removed guard protected.
+pub(crate) struct Removed {
+    pub(crate) tables: BTreeSet<QualifiedName>,
+    pub(crate) had_transactions: bool,
+}
+
+impl Removed {
+    pub(crate) fn is_nothing(&self) -> bool {
+        self.tables.is_empty() && !self.had_transactions
+    }
+}
+
+/// Removes a guard. The fence keeps its epoch but no claim, and takes of keys always succeed afterwards. The session
+/// keeps the lock of the installation.
+pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result<Removed> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
     let triggers = all_triggers(session).await?;
     let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
     // A trigger that this user cannot see would fail every write once the guard's function is gone.
-    let recorded = GuardRow::read(session, template).await?.map(|row| row.record.tables).unwrap_or_default();
+    let row = GuardRow::read(session, template).await?;
+    let had_transactions = row.as_ref().is_some_and(GuardRow::is_checked);
+    let recorded = row.map(|row| row.record.tables).unwrap_or_default();
     require_visible(session, &recorded, &own).await?;
     for trigger in &own {
         ddl::drop_trigger(session, trigger).await?;
     }
     let (key, canary) = (template.key(), template.canary().key());
-    let mut tables = [template.own_tables().as_slice(), &[template.previous_counter()]].concat();
+    let mut tables = template.own_tables();
+    tables.extend([template.previous_counter(), template.checked_canary_table()]);
     for log in installed::logs(session, template).await? {
         tables.push(QualifiedName::new(SCHEMA, log));
     }
     let mut statements = vec![
+        // First, because `enter` would refuse every claim once the fences of the keys are gone.
+        checked::delete_mode(template),
+        checked::delete_mode(&template.canary()),
         activate::close_statement(template),
         format!("update {SCHEMA}.guards set is_removed = true, record = null where id = {key}"),
         format!("delete from {SCHEMA}.guards where id = {canary}"),
@@ -80,6 +98,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         format!("delete from {SCHEMA}.openings where guard = {key}"),
         format!("delete from {SCHEMA}.opening_hints where guard in ({key}, {canary})"),
         format!("delete from {SCHEMA}.former_claims where guard = {key}"),
+        format!("delete from {SCHEMA}.checked_takes where guard in ({key}, {canary})"),
         format!("drop table if exists {}", list(tables.iter().map(QualifiedName::quoted))),
     ];
     let sql = format!(
@@ -90,7 +109,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
         statements.push(drop_routine(&row.text(0), &row.text(1)));
     }
     run_each(session, statements).await?;
-    Ok(own.iter().map(|trigger| trigger.table.clone()).collect())
+    Ok(Removed { tables: own.iter().map(|trigger| trigger.table.clone()).collect(), had_transactions })
 }
 
 /// Deletes the rows of a removed guard, and returns the highest epoch that it had.

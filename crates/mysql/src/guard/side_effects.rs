@@ -19,7 +19,8 @@ pub(crate) async fn unaccepted(
                       error 1020, even in mode Observe. Writes with a fresh claim or without one are not affected"
             .to_owned(),
     };
-    if context.template.mode == GuardMode::Observe && !conflicts.is_accepted(&context.additions) {
+    let observes_tables = context.template.mode == GuardMode::Observe && context.template.has_tables;
+    if observes_tables && !conflicts.is_accepted(&context.additions) {
         let rows = session.query("show global variables like 'innodb_snapshot_isolation'").await?;
         effects.extend(rows.iter().any(|row| row.text(1) == "ON").then_some(conflicts));
     }

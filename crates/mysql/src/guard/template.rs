@@ -1,7 +1,7 @@
 //! Names and renders the objects of a guard (docs/design.md, MySQL).
 
 use fencedlock_core::{
-    api::{GuardMode, MySqlBoundary},
+    api::{GuardMode, MySqlBoundary, MySqlBoundaryExt},
     epoch::claim::prefix,
     util::{digest::hash, sql::render},
 };
@@ -38,12 +38,31 @@ pub(crate) const IS_RECORD: &str = "length(id) > 3";
 /// The start of a trigger that never fails a write, even if the guard's objects are gone, locked or new.
 const IGNORE_ERRORS: &str = "begin declare exit handler for sqlexception begin end;";
 /// The names of the procedures that workers call. All guards of a server share them.
-pub(crate) const PROCEDURES: [&str; 3] = ["ticket", "take_key", "extend_key"];
+pub(crate) const PROCEDURES: [&str; 5] = ["ticket", "take_key", "extend_key", TAKE_CHECKED, ENTER];
+/// The [`PROCEDURES`] that earlier releases lack.
+pub(crate) const CHECKED_PROCEDURES: [&str; 2] = [TAKE_CHECKED, ENTER];
+pub(crate) const TAKE_CHECKED: &str = "take_checked";
+pub(crate) const ENTER: &str = "enter";
+/// The end of a checked claim.
+pub(crate) const CHECKED_SUFFIX: &str = "-checked";
+/// The earlier texts of `take_key`. Each refuses a lock with checked transactions, without naming the remedy.
+const TAKE_KEY_BEFORE_TRANSACTIONS: &str = include_str!("../sql/previous/before_transactions/take_key.sql");
+const TAKE_KEY_WITHOUT_FRESH_CLAIMS: &str = include_str!("../sql/previous/812825b/take_key.sql");
 /// How long a change of a guard waits for another one, in seconds.
 pub(crate) const LOCK_WAIT: u64 = 5;
 /// The tables that all guards of a server share.
-pub(crate) const COMMON_TABLES: [&str; 7] =
-    ["guards", "fences", "key_fences", "key_extensions", "openings", "opening_hints", "former_claims"];
+pub(crate) const COMMON_TABLES: [&str; 10] = [
+    "guards",
+    "fences",
+    "key_fences",
+    "key_extensions",
+    "openings",
+    "opening_hints",
+    "former_claims",
+    "check_modes",
+    "check_marks",
+    "checked_takes",
+];
 /// The condition that the session has stated that it has no snapshot that is older than the claim `offered`.
 const IS_FRESH: &str = "locate(concat(x'0a', offered, x'0a'), concat(x'0a', cast(@fencedlock_fresh_claim as binary), x'0a')) > 0";
 
@@ -76,6 +95,11 @@ pub(crate) fn used_by(procedure: &str) -> Option<(&str, String)> {
 
 fn check_name(guard: &str, text_hash: &str) -> String {
     format!("check_{guard}_{text_hash}")
+}
+
+/// The name that stands for checked transactions where a write has that of its table.
+pub(crate) fn entry() -> QualifiedName {
+    QualifiedName::new(SCHEMA, ENTER)
 }
 
 /// A function or procedure in [`SCHEMA`].
@@ -127,6 +151,7 @@ pub(crate) enum Version {
 
 /// Everything that the text of a guard depends on.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent parts of a declaration")]
 pub(crate) struct Template {
     pub id: String,
     /// The ID in the names of the guard's own tables, which its canary shares.
@@ -137,6 +162,9 @@ pub(crate) struct Template {
     pub lock: String,
     pub mode: GuardMode,
     pub(crate) has_keys: bool,
+    /// Whether the boundary declares `transactions`. Use [`Self::is_checked`].
+    pub(crate) has_transactions: bool,
+    pub(crate) has_tables: bool,
     pub(crate) is_shared: bool,
     pub shared_with: Vec<String>,
     pub writers: Vec<String>,
@@ -157,6 +185,8 @@ impl Template {
             lock: format!("{namespace}/{lock}"),
             mode: GuardMode::Observe,
             has_keys: false,
+            has_transactions: false,
+            has_tables: true,
             is_shared: false,
             shared_with: Vec::new(),
             writers: Vec::new(),
@@ -173,11 +203,18 @@ impl Template {
         };
         Self {
             mode,
+            has_transactions: spec.transactions.is_some(),
+            has_tables: spec.declared().has_tables(),
             is_shared: !spec.shared_tables.is_empty(),
             shared_with: sorted(&spec.shared_with),
             writers: sorted(&spec.writer_users),
             ..self
         }
+    }
+
+    /// Whether takes issue checked claims.
+    pub(crate) const fn is_checked(&self) -> bool {
+        self.has_transactions && self.has_keys
     }
 
     /// The guard of the canary: the same text with a fence of its own.
@@ -186,11 +223,11 @@ impl Template {
         Self { id, boundary: String::new(), lock: format!("canary:{}", self.id), ..self.clone() }
     }
 
-    /// The canaries, each with its guard.
+    /// The canaries that have triggers, each with its guard.
     pub(crate) fn canaries(&self, operator: &str) -> Vec<(Self, QualifiedName)> {
         let shared = Self { shared_with: vec![operator.to_owned()], ..self.canary() };
         let shared = self.has_other_writers().then(|| (shared, self.shared_canary_table()));
-        [(self.canary(), self.canary_table())].into_iter().chain(shared).collect()
+        self.has_tables.then(|| (self.canary(), self.canary_table())).into_iter().chain(shared).collect()
     }
 
     /// The guard for the same declaration in another version.
@@ -202,6 +239,7 @@ impl Template {
     pub(crate) fn needs_table(&self, name: &str) -> bool {
         match name {
             "opening_hints" | "former_claims" => self.version == Version::Current,
+            "check_modes" | "check_marks" | "checked_takes" => self.is_checked(),
             _ => true,
         }
     }
@@ -248,9 +286,15 @@ impl Template {
         self.own_table("shared")
     }
 
+    /// A canary without triggers, so that only `enter` can refuse its writes.
+    pub(crate) fn checked_canary_table(&self) -> QualifiedName {
+        self.own_table("checked")
+    }
+
     /// The guard's tables, apart from its logs.
-    pub(crate) fn own_tables(&self) -> [QualifiedName; 4] {
-        [self.refusals(), self.claims_seen(), self.canary_table(), self.shared_canary_table()]
+    pub(crate) fn own_tables(&self) -> Vec<QualifiedName> {
+        let always = [self.refusals(), self.claims_seen(), self.canary_table(), self.shared_canary_table()];
+        always.into_iter().chain(self.is_checked().then(|| self.checked_canary_table())).collect()
     }
 
     /// The condition that a column has the name of one of the guard's logs or routines.
@@ -265,7 +309,9 @@ impl Template {
     /// Its AUTO_INCREMENT counts refused writes. Inserting a duplicate advances it, and survives a rollback. That
     /// can lock the row exclusively, so an admitted write duplicates its own record, and a refused one its separator.
     pub(crate) fn log(&self, table: &QualifiedName) -> QualifiedName {
-        QualifiedName::new(SCHEMA, format!("log_{}_{}", self.tables_id, &table_hash(table)[..12]))
+        // The procedure `enter` derives the name of its log from the guard's ID.
+        let end = if *table == entry() { ENTER } else { &table_hash(table)[..12] };
+        QualifiedName::new(SCHEMA, format!("log_{}_{end}", self.tables_id))
     }
 
     pub(crate) fn create_log(&self, table: &QualifiedName) -> [String; 2] {
@@ -310,13 +356,19 @@ impl Template {
         !self.shared_with.is_empty()
     }
 
+    /// Whether a write without a claim can be admitted, so that only a record shows that the workers have claims.
+    pub(crate) const fn needs_claim_evidence(&self) -> bool {
+        self.has_other_writers() || !self.has_tables
+    }
+
     pub(crate) fn writers_hash(&self) -> String {
         literal(&hash(self.writers.iter().map(String::as_str))[..16])
     }
 
-    /// Changes whenever the triggers do.
+    /// Changes whenever the triggers do, and when `transactions` is added or removed.
     pub(crate) fn digest(&self) -> String {
-        hash([self.trigger_body(&self.refusals(), Flavor::MariaDb).as_str()])
+        let triggers = self.trigger_body(&self.refusals(), Flavor::MariaDb);
+        hash([triggers.as_str()].into_iter().chain(self.is_checked().then_some(ENTER)))
     }
 
     pub(crate) fn claim(&self, epoch: impl std::fmt::Display, holder: &str) -> String {
@@ -343,9 +395,14 @@ impl Template {
             ("@canary@", self.canary_table().quoted()),
             ("@shared_canary@", self.shared_canary_table().quoted()),
         ];
+        let checked_canary = self.is_checked().then(|| {
+            let (checked, plain) = (self.checked_canary_table().quoted(), self.canary_table().quoted());
+            format!(";\ncreate table if not exists {checked} like {plain}")
+        });
         format!(
-            "create schema if not exists {SCHEMA};\nuse {SCHEMA};\n\n{}",
-            fill(include_str!("../sql/tables.sql"), &values)
+            "create schema if not exists {SCHEMA};\nuse {SCHEMA};\n\n{}{}",
+            fill(include_str!("../sql/tables.sql"), &values),
+            checked_canary.unwrap_or_default()
         )
     }
 
@@ -514,21 +571,35 @@ impl Template {
         (0..u32::MAX).map(move |number| format!("{stem}_{number}"))
     }
 
-    /// The procedures of a lock with `epochs: Database`.
-    pub(crate) fn procedures(&self) -> [Routine; 3] {
-        self.procedures_with(include_str!("../sql/take_key.sql"))
+    /// The [`PROCEDURES`] of a lock with `epochs: Database`.
+    pub(crate) fn procedures(&self) -> [Routine; 5] {
+        let take = "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4";
+        [
+            ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
+            ("take_key", take, include_str!("../sql/take.sql")),
+            ("extend_key", "of_lock blob, of_claim blob", include_str!("../sql/extend_key.sql")),
+            (TAKE_CHECKED, take, include_str!("../sql/take.sql")),
+            (ENTER, "claims mediumblob", include_str!("../sql/enter.sql")),
+        ]
+        .map(|(name, parameters, body)| Routine {
+            kind: "procedure",
+            name: name.to_owned(),
+            signature: format!("({parameters}) sql security definer"),
+            body: self.procedure_body(name, body),
+        })
     }
 
     /// Whether this guard works with an installed text of one of the [`Self::procedures`]. All guards of a server
     /// share them, so an earlier guard accepts the current text too.
     pub(crate) fn accepts(&self, wanted: &Routine, body: &str) -> bool {
-        let earlier = || self.procedures_with(include_str!("../sql/previous/812825b/take_key.sql"));
+        let is = |earlier| wanted.name == "take_key" && self.procedure_body(&wanted.name, earlier) == body;
+        let needs_no_fresh_claims = self.version == Version::WithoutFreshClaims || self.is_checked();
         body == wanted.body
-            || self.version == Version::WithoutFreshClaims
-                && earlier().iter().any(|earlier| earlier.name == wanted.name && earlier.body == body)
+            || is(TAKE_KEY_BEFORE_TRANSACTIONS)
+            || needs_no_fresh_claims && is(TAKE_KEY_WITHOUT_FRESH_CLAIMS)
     }
 
-    fn procedures_with(&self, take_key: &str) -> [Routine; 3] {
+    fn procedure_body(&self, name: &str, template: &str) -> String {
         let refuse_ticket = format!(
             "signal sqlstate {} set mysql_errno = {STALE_TICKET}, message_text = 'fencedlock: this ticket is \
              outdated: read a new one, and acquire the lock again';",
@@ -538,18 +609,9 @@ impl Template {
             ("@login@", LOGIN.to_owned()),
             ("@refuse_ticket@", refuse_ticket),
             ("@slot@", slot_of("of_claim")),
+            ("@is_take_key@", (name == "take_key").to_string()),
         ];
-        [
-            ("ticket", "of_lock blob", include_str!("../sql/ticket.sql")),
-            ("take_key", "of_lock blob, ticket bigint, of_key mediumtext character set utf8mb4", take_key),
-            ("extend_key", "of_lock blob, of_claim blob", include_str!("../sql/extend_key.sql")),
-        ]
-        .map(|(name, parameters, body)| Routine {
-            kind: "procedure",
-            name: name.to_owned(),
-            signature: format!("({parameters}) sql security definer"),
-            body: self.with_defects(&fill(body, &values)),
-        })
+        self.with_defects(&fill(template, &values))
     }
 
     pub(crate) fn with_defects(&self, sql: &str) -> String {

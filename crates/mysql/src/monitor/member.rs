@@ -42,8 +42,8 @@ pub(super) async fn snapshot(
     privileges: &str,
 ) -> Result<Snapshot> {
     let template = &context.template;
-    let is_claim_seen = template.has_other_writers() && observed::is_claim_seen(session, template).await?;
-    let bypasses = server_bypasses(session, server, template.has_keys).await?;
+    let is_claim_seen = template.needs_claim_evidence() && observed::is_claim_seen(session, template).await?;
+    let bypasses = server_bypasses(session, server, template).await?;
     let row = installed.row.as_ref();
     let guard = row.map(|row| (&row.nonce, &row.key_lock, row.is_removed));
     let state = (
@@ -53,7 +53,8 @@ pub(super) async fn snapshot(
         installed.has_keys().then_some(&installed.procedures),
         is_claim_seen,
     );
-    let needs_repair = installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
+    let needs_repair = installed.lacks_checks(template)
+        || installed.tables.iter().any(|table| !installed.is_current(template, &table.name));
     let is_damaged = !installed.missing.is_empty() || !installed.alterations(template).is_empty();
     Ok(Snapshot {
         digest: hash([format!("{state:?}").as_str()]),

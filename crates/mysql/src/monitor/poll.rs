@@ -165,7 +165,7 @@ async fn read(
     let log = |error: &StoreError| tracing::debug!(%error, "the next check repeats this read");
     let audit = step(member.audit(session, &installed, round)).await;
     let mut audited = audit.inspect_err(log).unwrap_or_default();
-    if session.is_usable() {
+    if session.is_usable() && member.context.template.has_tables {
         let targets = step(round.targets(session, &member.context.spec.writer_users)).await;
         audited.targets = targets.inspect_err(log).ok();
     }

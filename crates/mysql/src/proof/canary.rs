@@ -1,4 +1,4 @@
-//! Runs the script of a proof on a table of the operator's own, behind the same triggers.
+//! Runs the script of a proof on a table of the operator's own, behind the same triggers or the same `enter`.
 
 use fencedlock_store::{
     StoreError, impl_canary,
@@ -19,12 +19,12 @@ use crate::{
         session::Session,
     },
     guard::{
-        activate, blockers,
+        activate, blockers, checked,
         context::Context,
         install,
         installed::GuardRow,
         keys,
-        template::{OLD_SNAPSHOT, SCHEMA, Template},
+        template::{CHECKED_SUFFIX, ENTER, OLD_SNAPSHOT, SCHEMA, TAKE_CHECKED, Template},
     },
 };
 
@@ -45,24 +45,67 @@ pub(crate) async fn prove(
     let mut context = context.clone();
     context.template = context.template.canary();
     session.lock(&format!("fencedlock canary {}", context.template.id), LOCK_WAIT).await?;
-    let held = session.another().await?;
-    let table = context.template.canary_table();
-    let mut canary = MySqlCanary { context: &context, table, control: session, held, issued: Vec::new() };
-    let mut steps = script(&PROFILE);
-    steps.retain(|step| !matches!(step, Step::Write { probe: Probe::CleanConnection, .. }));
-    let reason = "the claim is a session variable, which the client must clear";
-    answers.add(Probe::CleanConnection, Outcome::NotApplicable(reason.to_owned()));
-    answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
-    canary.probe_variants(answers).await?;
-    // The audit reports such a server, with the remedy.
-    if !server.hides_snapshots() {
-        answers.add(Probe::RaceRefused, canary.probe_old_snapshot().await?);
+    let template = &context.template;
+    let checks =
+        [template.has_tables.then_some(Check::Triggers), template.is_checked().then_some(Check::Enter)];
+    for check in checks.into_iter().flatten() {
+        let held = session.another().await?;
+        let table = match check {
+            Check::Triggers => template.canary_table(),
+            Check::Enter => template.checked_canary_table(),
+        };
+        let mut canary =
+            MySqlCanary { context: &context, check, table, control: session, held, issued: Vec::new() };
+        let steps = steps(check, answers);
+        answers.extend(run::run_steps(&mut canary, &steps, &run::id()).await);
+        canary.probe_variants(answers).await?;
+        // The audit reports a server that hides snapshots, with the remedy.
+        if check == Check::Triggers && !server.hides_snapshots() {
+            answers.add(Probe::RaceRefused, canary.probe_old_snapshot().await?);
+        }
     }
     Ok(())
 }
 
+/// The script without the probes that do not apply, which are added to `answers`.
+fn steps(check: Check, answers: &mut ProbeResults) -> Vec<Step> {
+    let mut skipped =
+        vec![(Probe::CleanConnection, "the claim is a session variable, which the client must clear")];
+    if check == Check::Enter {
+        skipped.push((Probe::MissingClaimRefused, "limit UnclaimedWritesPass: the boundary lists no table"));
+    }
+    let applies = |step: &Step| {
+        let Step::Write { probe, claim, .. } = step else { return true };
+        let claims_this_lock = matches!(claim, Claim::Made { foreign: false, .. });
+        skipped.iter().all(|(other, _)| other != probe) && (claims_this_lock || check == Check::Triggers)
+    };
+    let steps = script(&PROFILE).into_iter().filter(applies).collect();
+    for (probe, reason) in skipped {
+        answers.add(probe, Outcome::NotApplicable(reason.to_owned()));
+    }
+    steps
+}
+
+/// What refuses a canary's writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Check {
+    Triggers,
+    Enter,
+}
+
+impl Check {
+    /// The statements that make a write under the session's claim.
+    fn write(self, statement: &str) -> String {
+        match self {
+            Self::Triggers => statement.to_owned(),
+            Self::Enter => format!("call {SCHEMA}.{ENTER}(@fencedlock_claim); {statement}"),
+        }
+    }
+}
+
 struct MySqlCanary<'a> {
     context: &'a Context,
+    check: Check,
     table: QualifiedName,
     control: &'a mut Session,
     /// The former owner's session.
@@ -81,7 +124,11 @@ impl MySqlCanary<'_> {
         // The server's choice for this epoch, or else its latest.
         let issued = self.issued.iter().filter(|(_, scripted, _)| scripted == holder);
         let holder = issued.max_by_key(|(number, ..)| number == epoch).map_or(holder, |(.., chosen)| chosen);
-        Some(format!("{}{}", if *foreign { "other-" } else { "" }, self.template().claim(epoch, holder)))
+        let start = if *foreign { "other-" } else { "" };
+        // `enter` ignores any other claim.
+        let end =
+            if self.check == Check::Enter && !holder.ends_with(CHECKED_SUFFIX) { CHECKED_SUFFIX } else { "" };
+        Some(format!("{start}{}{end}", self.template().claim(epoch, holder)))
     }
 
     fn upsert(table: &QualifiedName, marker: &str) -> String {
@@ -120,14 +167,26 @@ impl MySqlCanary<'_> {
         );
         self.control.run(&reset).await?;
         if template.has_keys {
-            let allow = keys::allow_takes(template, std::slice::from_ref(&self.control.login), 1);
+            let allow = keys::allow_takes(
+                template,
+                std::slice::from_ref(&self.control.login),
+                template.is_checked(),
+                1,
+            );
             self.control.run(&allow).await?;
+        }
+        if self.check == Check::Enter {
+            self.control.run(&checked::set_mode(template)).await?;
         }
         Ok(())
     }
 
     fn take(&self, ticket: u64) -> String {
-        format!("call {SCHEMA}.take_key({}, {ticket}, '')", literal(&self.template().lock))
+        self.call_take(if self.template().is_checked() { TAKE_CHECKED } else { "take_key" }, ticket)
+    }
+
+    fn call_take(&self, procedure: &str, ticket: u64) -> String {
+        format!("call {SCHEMA}.{procedure}({}, {ticket}, '')", literal(&self.template().lock))
     }
 
     /// Moves the fence as the operator or a worker would. Returns false if it waited for a write in vain.
@@ -172,19 +231,16 @@ impl MySqlCanary<'_> {
     async fn try_write(&mut self, write: Write<'_>) -> Result<WriteResponse> {
         let marker = literal(write.marker);
         if write.via == Via::HeldOpen {
-            return classify(
-                self.held.run(&format!("set @marker = {marker}; execute held using @marker")).await,
-            );
+            let write = self.check.write("execute held using @marker");
+            return classify(self.held.run(&format!("set @marker = {marker}; {write}")).await);
         }
         let statement = match write.kind {
             WriteKind::Upsert => Self::upsert(&self.table, &marker),
             WriteKind::Delete => format!("delete from {}", self.table.quoted()),
         };
-        classify(
-            self.control
-                .run(&format!("{}; {statement}", set_claim(self.claim(write.claim).as_deref())))
-                .await,
-        )
+        let sql =
+            format!("{}; {}", set_claim(self.claim(write.claim).as_deref()), self.check.write(&statement));
+        classify(self.control.run(&sql).await)
     }
 
     async fn run_race(
@@ -195,7 +251,7 @@ impl MySqlCanary<'_> {
         marker: &str,
     ) -> Result<RaceResult> {
         let claim = set_claim(self.claim(old).as_deref());
-        let write = Self::upsert(&self.table, &literal(marker));
+        let write = self.check.write(&Self::upsert(&self.table, &literal(marker)));
         let (begin, finish) = match race {
             Race::HasWritten => (format!("start transaction; {write}"), "commit".to_owned()),
             Race::HasBegun => (BEGIN_SNAPSHOT.to_owned(), format!("{write}; commit")),
@@ -252,12 +308,17 @@ impl MySqlCanary<'_> {
         }
         let (stale, current) = (claims[0].as_str(), claims[1].as_str());
         let write = |table: &QualifiedName, claim: Option<&str>| {
-            format!("{}; {}", set_claim(claim), Self::upsert(table, "'variant'"))
+            format!("{}; {}", set_claim(claim), self.check.write(&Self::upsert(table, "'variant'")))
         };
         let (with_foreign, with_stale) =
             (format!("other/lock=1@a\n{current}"), format!("{current}\n{stale}"));
-        let without_fresh =
-            |claim| format!("{}; {}", set_claims(Some(claim), None), Self::upsert(&self.table, "'variant'"));
+        let without_fresh = |claim| {
+            format!(
+                "{}; {}",
+                set_claims(Some(claim), None),
+                self.check.write(&Self::upsert(&self.table, "'variant'"))
+            )
+        };
         let mut cases = vec![
             (
                 Probe::CurrentAccepted,
@@ -284,7 +345,7 @@ impl MySqlCanary<'_> {
                 Some(NOT_OWNER),
             ),
         ];
-        if self.template().has_other_writers() {
+        if self.check == Check::Triggers && self.template().has_other_writers() {
             let shared = self.template().shared_canary_table();
             cases.extend([
                 (Probe::CurrentAccepted, "a shared write without a claim", write(&shared, None), None),
@@ -307,6 +368,15 @@ impl MySqlCanary<'_> {
                 ),
             ]);
         }
+        if self.check == Check::Enter {
+            let description = "a take by a worker that checks nothing";
+            cases.push((
+                Probe::ForeignClaimRefused,
+                description,
+                self.call_take("take_key", 2),
+                Some(INVALID_TAKE),
+            ));
+        }
         for (probe, description, sql, expected) in cases {
             let outcome = match (self.control.run(&sql).await, expected) {
                 (Ok(()), None) => Outcome::Passed,
@@ -327,10 +397,11 @@ impl MySqlCanary<'_> {
     async fn hold_open(&mut self, claim: &Claim, marker: &str) -> Result<()> {
         // Prepared, so that a plan that was made before the activation is used after it.
         let sql = format!(
-            "{}; prepare held from '{}'; set @marker = {}; execute held using @marker",
+            "{}; prepare held from '{}'; set @marker = {}; {}",
             set_claim(self.claim(claim).as_deref()),
             Self::upsert(&self.table, "?"),
-            literal(marker)
+            literal(marker),
+            self.check.write("execute held using @marker")
         );
         self.held.run(&sql).await
     }

@@ -14,7 +14,7 @@ use crate::{
     },
     guard::{
         installed::{Installed, Table},
-        template::Template,
+        template::{CHECKED_SUFFIX, Template, entry},
     },
 };
 
@@ -27,6 +27,24 @@ pub(crate) fn set_claim(claim: Option<&str>) -> String {
 pub(crate) fn set_claims(claim: Option<&str>, fresh: Option<&str>) -> String {
     let [claim, fresh] = [claim, fresh].map(|text| text.map_or_else(|| "null".to_owned(), literal));
     format!("set @fencedlock_claim = {claim}, @fencedlock_fresh_claim = {fresh}")
+}
+
+/// Probes that `enter` refuses a claim of the boundary's own lock that was never issued.
+pub(crate) async fn on_enter(
+    session: &mut Session,
+    template: &Template,
+    answers: &mut ProbeResults,
+) -> Result<()> {
+    let description = "a transaction with a fabricated claim";
+    let claim = literal(&template.claim(1, &format!("0-probe{CHECKED_SUFFIX}")));
+    let outcome = match session.run(&format!("call {}({claim})", entry().quoted())).await {
+        Ok(()) => Outcome::Failed(ProbeFailure::Accepted, format!("{description} was accepted")),
+        Err(Error::Server { number: NOT_OWNER, .. }) => Outcome::Passed,
+        Err(error @ Error::Server { .. }) => Outcome::Inconclusive(format!("{description}: {error}")),
+        Err(error) => return Err(error),
+    };
+    answers.add(Probe::ForeignClaimRefused, outcome);
+    Ok(())
 }
 
 /// Probes each table. The catalogue must have shown that they are InnoDB and have the guard.

@@ -52,6 +52,20 @@ create table if not exists fencedlock.former_claims (
   ended_at decimal(20, 6) not null
 ) engine = InnoDB;
 
+create table if not exists fencedlock.check_modes (
+  key_lock    varbinary(330) not null primary key,
+  guard       binary(16)     not null unique,
+  is_enforced boolean        not null
+) engine = InnoDB;
+
+create table if not exists fencedlock.check_marks (id int not null primary key) engine = InnoDB;
+
+create table if not exists fencedlock.checked_takes (
+  guard binary(16)     not null primary key,
+  login varbinary(400) not null,
+  id    binary(36)     not null
+) engine = InnoDB;
+
 create table if not exists @refusals@ (
   id         varbinary(40)   not null primary key,
   login      varbinary(400)  null,

@@ -1,0 +1,75 @@
+//! Maintains what the procedure `enter` needs to check a transaction (docs/design.md, MySQL).
+//!
+//! `enter` may not start a snapshot, so it learns the mode from a locking read. A lock's row in `check_modes` is for
+//! that alone: no take touches it, and a change of it waits for the open transactions. Without the row, `enter` ignores
+//! the lock's claims. So the row exists before a checked claim does, and stays as long as the lock has keys.
+
+use fencedlock_core::api::GuardMode;
+
+use super::{
+    blockers, ddl,
+    installed::Installed,
+    template::{SCHEMA, Template, entry},
+};
+use crate::connection::{
+    error::{Error, Result},
+    quote::literal,
+    session::Session,
+};
+
+/// The statement that makes `enter` check a lock's claims in the template's mode.
+pub(crate) fn set_mode(template: &Template) -> String {
+    let (lock, is_enforced) = (literal(&template.lock), template.mode == GuardMode::Enforce);
+    format!("replace into {SCHEMA}.check_modes values ({lock}, {}, {is_enforced})", template.key())
+}
+
+/// The statement that makes `enter` ignore a guard's claims.
+pub(crate) fn delete_mode(template: &Template) -> String {
+    format!("delete from {SCHEMA}.check_modes where guard = {}", template.key())
+}
+
+/// Gives `enter` the mode and the log of a guard with keys, if it may have issued a checked claim or is about to.
+pub(crate) async fn enable(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+    if !template.is_checked() && installed.check_mode.is_none() {
+        return Ok(());
+    }
+    if !installed.has_entry_log(template) {
+        ddl::run(session, SCHEMA, &template.create_log(&entry()).join("; ")).await?;
+    }
+    if installed.has_check_mode(template) {
+        return Ok(());
+    }
+    change(session, &format!("insert ignore into {SCHEMA}.check_marks values (1); {}", set_mode(template)))
+        .await
+}
+
+/// Ends the checks of a guard whose lock no longer has keys.
+pub(crate) async fn disable(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
+    if installed.check_mode.is_none() {
+        return Ok(());
+    }
+    change(session, &delete_mode(template)).await
+}
+
+async fn change(session: &mut Session, statement: &str) -> Result<()> {
+    if blockers::attempt(session, statement).await? {
+        return Ok(());
+    }
+    Err(Error::refused(
+        "the operator cannot change the guard while a checked transaction is open. It will retry. Terminate any \
+         transaction that stays open",
+    ))
+}
+
+/// Fails while a transaction is open that entered while the server was read-only. It has no lock on its key, because
+/// that would hold up replication, and it can write after a promotion. It has locked the row of `check_marks` instead.
+pub(crate) async fn require_no_standby_transaction(session: &mut Session, template: &Template) -> Result<()> {
+    let lock = format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
+    if blockers::attempt(session, &template.with_defects(&lock)).await? {
+        return Ok(());
+    }
+    Err(Error::refused(
+        "the proof waits for a checked transaction that began while this server was read-only: end it, or restart the \
+         workers",
+    ))
+}
