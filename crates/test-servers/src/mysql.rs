@@ -199,6 +199,11 @@ impl Server {
         self.backend(&boundary("Enforce", json!({})))
     }
 
+    /// The backend of `team/db` with checked transactions and no table.
+    pub fn checking(&self, mode: &str) -> MySql {
+        self.backend(&checked(mode)).with_database_epochs(Some(true))
+    }
+
     /// Runs `fencedlock guard … --yes` against a URL. Returns its output, or else its error.
     pub fn guard_command(url: &str, arguments: &[&str]) -> Result<String, String> {
         let mut command = fencedlock();
@@ -283,6 +288,29 @@ impl Session {
         self.text(&format!("call fencedlock.take_key('{lock}', {ticket}, '{key}')")).await
     }
 
+    /// Takes a key of `team/a` as a library that checks transactions does.
+    pub async fn take_checked(&mut self, key: &str) -> Result<String, u16> {
+        let ticket = self.try_text("call fencedlock.ticket('team/a')").await?;
+        self.try_text(&format!("call fencedlock.take_checked('team/a', {ticket}, '{key}')")).await
+    }
+
+    /// Begins a checked transaction, and returns the number of the error or [`OK`]. A refused one is rolled back.
+    pub async fn begin_checked(&mut self, claims: &str) -> u16 {
+        let code = self.code(&format!("start transaction; {}", enter(claims))).await;
+        if code != OK {
+            self.text("rollback").await;
+        }
+        code
+    }
+
+    /// Commits [`INSERT`] in a checked transaction.
+    pub async fn write_checked(&mut self, claims: &str) -> u16 {
+        match self.begin_checked(claims).await {
+            OK => self.code(&format!("{INSERT}; commit")).await,
+            refusal => refusal,
+        }
+    }
+
     pub async fn claim(&mut self, claim: &str) {
         self.text(&format!("set @fencedlock_claim = '{}'", claim.replace('\\', "\\\\").replace('\'', "''")))
             .await;
@@ -321,6 +349,16 @@ pub fn shared(mode: &str, name: &str) -> Value {
         mode,
         json!({"tables": null, "sharedTables": [{"schema": "app", "name": name}], "sharedWith": ["web"]}),
     )
+}
+
+/// A boundary with checked transactions and no table.
+pub fn checked(mode: &str) -> Value {
+    boundary(mode, json!({"tables": null, "transactions": {}}))
+}
+
+/// The statement that checks a transaction.
+pub fn enter(claims: &str) -> String {
+    format!("call fencedlock.enter('{claims}')")
 }
 
 pub fn backend_at(url: String, authorities: Option<Vec<u8>>, boundary: &Value) -> MySql {

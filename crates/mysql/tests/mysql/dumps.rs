@@ -89,11 +89,40 @@ async fn a_copy_on_another_server_stays_closed_until_one_command_opens_it() {
             let taken = dev.take("team/a", "k").await;
             dev.claim(&taken).await;
             dev.text(&format!("call fencedlock.extend_key('team/a', @fencedlock_claim); {INSERT}")).await;
+            let taken = dev.take_checked("k").await.unwrap();
+            assert_eq!(dev.write_checked(&taken).await, OK, "{case}");
         }
         let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
         assert!(error.contains("not a copy"), "{error}");
     }
     assert_eq!(original.session("web").await.code(INSERT).await, NO_CLAIM);
+}
+
+#[tokio::test]
+async fn checked_transactions_work_after_a_restore_and_in_an_opened_copy() {
+    let (original, copy) = (Server::new(), test_server());
+    let backend = original.checking("Enforce");
+    prove(&backend).await;
+    let mut worker = original.session("worker").await;
+    let (former, current) =
+        (worker.take_checked("k").await.unwrap(), worker.take_checked("k").await.unwrap());
+    let saved = dump(&original, &COMPLETE);
+    original.load(&saved);
+    assert_eq!([worker.write_checked(&former).await, worker.write_checked(&current).await], [NOT_OWNER, OK]);
+    assert!(is_proven(&backend.report(&known()).await.unwrap()));
+    let error = Server::guard_command(&original.url("admin"), &CONFIRMED).unwrap_err();
+    assert!(error.contains("not a copy"), "{error}");
+
+    // Without its routines, nothing shows that this server lacks the guard's role.
+    copy.load(&dump(&original, &["--databases", "app", "fencedlock"]));
+    let error = Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap_err();
+    assert!(error.contains("--confirm-copy"), "{error}");
+    copy.load(&saved);
+    assert!(Server::guard_command(&copy.url("dba"), &["open-copy"]).unwrap().contains("team/db"));
+    let mut dev = copy.session("dev").await;
+    assert_eq!([dev.write_checked(&former).await, dev.write_checked(&current).await], [NOT_OWNER, OK]);
+    let taken = dev.take_checked("k").await.unwrap();
+    assert_eq!([dev.write_checked(&current).await, dev.write_checked(&taken).await], [NOT_OWNER, OK]);
 }
 
 #[tokio::test]

@@ -14,6 +14,9 @@
 mod activation;
 mod bypass;
 mod catalogue;
+mod checked_edits;
+mod checked_proof;
+mod checked_transactions;
 mod definer;
 mod dumps;
 mod events;

@@ -182,6 +182,34 @@ async fn an_upgrade_keeps_the_privileges_of_a_user_with_grants_on_single_procedu
     assert!(stored.starts_no_snapshot().await);
 }
 
+#[tokio::test]
+async fn a_stored_guard_moves_to_checked_transactions_without_losing_a_claim() {
+    for release in ["5c6c9cb", "812825b"] {
+        let mut stored = Stored::load(release).await;
+        let mut declared = stored.declared.clone();
+        declared["spec"]["mysql"]["transactions"] = json!({});
+        stored.backend = stored.server.backend(&declared).with_database_epochs(Some(true));
+        let report = stored.examine_under_writes(&known()).await;
+        assert!(is_proven(&report), "{release}: {report:#?}");
+
+        let mut worker = stored.server.session("stock").await;
+        let take = |procedure: &str, ticket: &str| {
+            format!("call fencedlock.{procedure}('default/stock', {ticket}, 'new')")
+        };
+        let mut claims = Vec::new();
+        for _ in 0..2 {
+            let ticket = worker.text("call fencedlock.ticket('default/stock')").await;
+            assert_eq!(worker.code(&take("take_key", &ticket)).await, 30003, "{release}");
+            claims.push(worker.text(&take("take_checked", &ticket)).await);
+        }
+        assert_eq!(
+            [worker.begin_checked(&claims[0]).await, worker.begin_checked(&claims[1]).await],
+            [NOT_OWNER, OK]
+        );
+        assert_eq!(worker.code(&format!("{WRITE}; commit")).await, OK, "{release}");
+    }
+}
+
 /// The script that cuts each of MariaDB's triggers down to its call, which is all that it has on MySQL.
 fn as_on_mysql(server: &Server) -> String {
     let statements = server.sql(
