@@ -131,6 +131,7 @@ class Guard:
         if self.setup.scope == "schema":
             tables = [{"schema": schema, "name": "*", "except": [*(table for table in TABLES if table not in GUARDED_TABLES), MARKER_TABLE, CONSTANT_TABLE]}]
         fields: Object = {"tables": tables} if self.setup.scope == "tables" else {"sharedTables": tables, "sharedWith": ["web"]}
+        fields = ({} if self.setup.scope == "none" else fields) | ({"transactions": {}} if self.setup.is_checked else {})
         fields["connection"] = {"secretKeyRef": {"name": self._name, "key": "url"}}
         # The interval differs each time, so each update is a new generation, which the operator examines at once.
         spec: Object = {"lockRef": {"name": self._name}, "mode": self.mode, "proof": {"interval": f"{3600 + next(_numbers)}s"}}

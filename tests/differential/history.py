@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 GUARDED_TABLES = ("orders", "items")
@@ -20,6 +20,7 @@ SNAPSHOT_LEVELS = ("repeatable read", "serializable")
 ISOLATION_LEVELS = ("read uncommitted", "read committed", *SNAPSHOT_LEVELS)
 
 Mode = Literal["Observe", "Enforce"]
+Scope = Literal["tables", "sharedTables", "schema", "none"]
 Ending = Literal["commit", "rollback"]
 
 
@@ -30,12 +31,14 @@ class Setup:
     mode: Mode
     has_keys: bool
     """True for a lock per key with epochs from the database, false for a Lease."""
-    scope: Literal["tables", "sharedTables", "schema"]
+    scope: Scope
     """The field that lists the tables. `schema` is `sharedTables` with the name `*`."""
+    is_checked: bool = False
+    """True for checked transactions. They need keys, and only they allow the scope `none`."""
 
     def __str__(self) -> str:
-        scope = {"tables": "tables of its own", "sharedTables": "shared tables", "schema": "a whole schema"}[self.scope]
-        return f"mode {self.mode}, {'keys' if self.has_keys else 'a Lease'}, {scope}"
+        scope = {"tables": "tables of its own", "sharedTables": "shared tables", "schema": "a whole schema", "none": "no table"}[self.scope]
+        return f"mode {self.mode}, {'keys' if self.has_keys else 'a Lease'}, {scope}{', checked transactions' if self.is_checked else ''}"
 
 
 @dataclass(frozen=True)
@@ -163,9 +166,11 @@ class Dialect:
 
 
 def generate(seed: int, length: int, dialect: Dialect) -> tuple[Setup, list[Step]]:
-    """The history of a seed. Any 4 consecutive seeds have both modes with both locks, and any 12 have every setup."""
-    scopes: Sequence[Literal["tables", "sharedTables", "schema"]] = ("sharedTables", "tables", "schema")
+    """The history of a seed. Any 4 consecutive seeds have both modes with both locks, and any 48 have every setup."""
+    scopes: Sequence[Scope] = ("sharedTables", "tables", "schema")
     setup = Setup("Enforce" if seed % 2 else "Observe", has_keys=seed % 4 >= 2, scope=scopes[seed % 3])
+    if setup.has_keys and seed % 48 >= 24:
+        setup = replace(setup, is_checked=True, scope="none" if seed % 48 < 36 else setup.scope)
     return setup, _Generator(random.Random(seed), dialect, keys=("a", "b") if setup.has_keys else ("",)).steps(length)
 
 

@@ -86,6 +86,8 @@ class MySql(Store):
     schema = GUARDED
     snapshot_levels = ("repeatable read",)
     forget_generated_id = "do last_insert_id(0)"
+    # It starts no snapshot. A rollback to a savepoint that precedes every read and write releases all locks.
+    like_entry = f"select n from {CONSTANT_TABLE} where id = 1 lock in share mode"
     replicas = tuple(REPLICA_FILTERS)
     dialect = Dialect(
         locking_reads=("select * from {table} where id between {id} and {id} + 2 order by id lock in share mode",),

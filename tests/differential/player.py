@@ -33,7 +33,7 @@ from differential.history import (
     SwitchMode,
     UpdateBoundary,
 )
-from differential.refusals import Write, required_refusal
+from differential.refusals import Write, refusal_of_entry, required_refusal
 from differential.store import CONSTANT_TABLE, GUARDED, LOCK_TIMEOUT, UNGUARDED, Connection, Failed, Store
 from differential.worker import Worker
 
@@ -58,7 +58,9 @@ class _Transaction:
     tables: set[str] = field(default_factory=set)
     """The tables that it has used."""
     keys: set[str] = field(default_factory=set)
-    """The keys under whose claims it has written."""
+    """The keys under whose claims it has written or entered."""
+    entered: str = ""
+    """The claim with which it is checked now."""
     later_keys: set[str] = field(default_factory=set)
     """The keys that got a new owner after its snapshot."""
 
@@ -127,6 +129,8 @@ class Player:
                 self._begin(self._sessions[name], isolation)
             case End(name, ending):
                 self._end(self._sessions[name], ending)
+            case Statement() if self._guard.setup.is_checked and self._sessions[step.session].claim:
+                self._checked_statement(self._sessions[step.session], step)
             case Statement():
                 self._statement(self._sessions[step.session], step)
             case Acquire(name, key):
@@ -171,12 +175,50 @@ class Player:
             if session.transaction and is_in_the_way(session.transaction):
                 self._end(session, "commit")
 
+    def _checked_statement(self, session: _Session, step: Statement) -> None:
+        """Runs a statement as a worker library does. In autocommit mode, it gets a transaction in both databases."""
+        is_autocommit = session.transaction is None
+        self._begin(session, session.isolation or "read committed")
+        if self._enter(session):
+            self._statement(session, step)
+        if is_autocommit:
+            self._end(session, "commit")
+
+    def _enter(self, session: _Session) -> bool:
+        """Checks the transaction, unless that is done. Returns false if it was refused and rolled back."""
+        transaction, mode = session.transaction, self._guard.mode
+        assert transaction
+        if transaction.entered == session.claim:
+            return True
+        has_old_snapshot = session.key in transaction.later_keys
+        if has_old_snapshot and not self._store.is_postgres:
+            self._record(session.name, "is refused by its library, because its snapshot is older than its claim")
+            self._end(session, "rollback")
+            return False
+        refusal = refusal_of_entry(mode, session.claim == self._claims[session.key], has_old_snapshot)
+        outcome = self._worker.enter(session.connections[GUARDED], session.claim)
+        if outcome.sqlstate in refusal:
+            self._mirror_refusal(session, "enters", outcome, "commit")
+            return False
+        self._record(session.name, "enters")
+        if refusal or outcome.sqlstate or outcome.warnings:
+            effect = Effect.FAILURE if outcome.sqlstate else Effect.NOT_REFUSED if refusal else Effect.WRONG_RESULT
+            raise _Differs(Difference(effect, (f"the manual promises {' or '.join(sorted(refusal)) or 'no effect'}", f"with the guard: {outcome}")))
+        session.connections[UNGUARDED].require(self._store.like_entry)
+        transaction.entered = session.claim
+        # In mode Observe, a take must not wait for it.
+        transaction.keys |= {session.key} if mode == "Enforce" else set()
+        self._result.counts.update(entries=1)
+        return True
+
     def _statement(self, session: _Session, step: Statement) -> None:
         sql, refusal = step.sql.format_map(self.names), self._refusal(session, step)
         if session.transaction:
             session.transaction.tables |= {table for table in TABLES if f"{{{table}}}" in step.sql}
-            if step.writes in GUARDED_TABLES and session.claim:
+            if self._has_triggers(step.writes) and session.claim:
                 session.transaction.keys.add(session.key)
+            if step.sql == ROLL_BACK_TO_SAVEPOINT:
+                session.transaction.entered = ""
         if step.writes:
             self._pass_claim(session)
         if refusal:
@@ -198,14 +240,18 @@ class Player:
     def _recover(self, session: _Session) -> None:
         """After an error, a transaction of PostgreSQL accepts nothing but a rollback."""
         if session.transaction:
+            session.transaction.entered = ""
             unguarded, guarded = (session.connections[database].run(ROLL_BACK_TO_SAVEPOINT) for database in (UNGUARDED, GUARDED))
             if unguarded.sqlstate and guarded.sqlstate:
                 self._end(session, "rollback")
             else:
                 self._check(session.name, ROLL_BACK_TO_SAVEPOINT, unguarded, guarded)
 
+    def _has_triggers(self, table: str) -> bool:
+        return table in GUARDED_TABLES and self._guard.setup.scope != "none"
+
     def _refusal(self, session: _Session, step: Statement) -> frozenset[str]:
-        if step.writes not in GUARDED_TABLES:
+        if not self._has_triggers(step.writes):
             return frozenset()
         write = Write(
             mode=self._guard.mode,

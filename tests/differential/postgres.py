@@ -64,6 +64,8 @@ class Postgres(Store):
     schema = "app"
     snapshot_levels = SNAPSHOT_LEVELS
     forget_generated_id = "discard sequences"
+    # Every query takes the snapshot.
+    like_entry = "select 1"
     replicas = (STANDBY, SUBSCRIBER)
     dialect = Dialect(
         locking_reads=("select * from {table} where id between {id} and {id} + 2 order by id for share",),

@@ -21,6 +21,13 @@ class Write:
     is_postgres: bool
 
 
+def refusal_of_entry(mode: Mode, is_current: bool, has_old_snapshot: bool) -> frozenset[str]:
+    """The SQLSTATEs of which `fencedlock.enter` must get one. With an old snapshot, only PostgreSQL's is called."""
+    if mode == "Observe":
+        return frozenset()
+    return frozenset(([] if is_current else ["FL002"]) + (["40001"] if has_old_snapshot else []))
+
+
 def required_refusal(write: Write) -> frozenset[str]:
     """The SQLSTATEs of which the write must get one (docs/reference/sqlstates.md). Empty if the guard must not affect it."""
     old_snapshot = {"40001" if write.is_postgres else "FL002"} if write.has_old_snapshot else set()

@@ -88,6 +88,8 @@ class Store(ABC):
     """The isolation levels at which a transaction reads from one snapshot."""
     forget_generated_id: str
     """The statement that resets the session's last generated ID."""
+    like_entry: str
+    """A statement that begins a transaction's work as `fencedlock.enter` does, for the unguarded database."""
     replicas: tuple[str, ...]
 
     _marker = 0

@@ -13,8 +13,8 @@ class Generate(unittest.TestCase):
         self.assertEqual(generate(5, 300, DIALECT), generate(5, 300, DIALECT))
         self.assertNotEqual(generate(5, 300, DIALECT)[1], generate(17, 300, DIALECT)[1])
 
-    def test_twelve_seeds_have_every_setup(self) -> None:
-        self.assertEqual(len({generate(seed, 1, DIALECT)[0] for seed in range(5, 17)}), 12)
+    def test_48_seeds_have_every_setup(self) -> None:
+        self.assertEqual(len({generate(seed, 1, DIALECT)[0] for seed in range(5, 53)}), 20)
 
     def test_the_histories_have_every_kind_of_step(self) -> None:
         steps = [step for seed in range(1, 37) for step in generate(seed, 300, DIALECT)[1]]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 
+from differential.compare import Outcome
 from differential.guard import Guard
 from differential.store import GUARDED, Connection, Store
 
@@ -36,14 +37,18 @@ class Worker:
             connection.require(f"set @fencedlock_claim = nullif('{claim}', ''), @fencedlock_fresh_claim = nullif('{claim}', '')")
             self._taken.pop(connection, None)
 
+    def enter(self, connection: Connection, claim: str) -> Outcome:
+        """Checks the open transaction."""
+        return connection.run(f"{'select' if self._store.is_postgres else 'call'} fencedlock.enter('{claim}')")
+
     def _take(self, connection: Connection, key: str) -> str:
-        lock = self._guard.lock
+        lock, take = self._guard.lock, "take_checked" if self._guard.setup.is_checked else "take_key"
         if not self._store.is_postgres:
             ticket = connection.value(f"call fencedlock.ticket('{lock}')")
-            self._taken[connection] = str(connection.value(f"call fencedlock.take_key('{lock}', {ticket}, '{key}')"))
+            self._taken[connection] = str(connection.value(f"call fencedlock.{take}('{lock}', {ticket}, '{key}')"))
             return self._taken[connection]
         connection.require("begin isolation level read committed")
         ticket = connection.value(f"select fencedlock.ticket('{lock}')")
-        claim = connection.value(f"select fencedlock.take_key('{lock}', {ticket}, '{key}')")
+        claim = connection.value(f"select fencedlock.{take}('{lock}', {ticket}, '{key}')")
         connection.require("commit")
         return str(claim)
