@@ -1,6 +1,7 @@
 //! Benchmarks the MySQL guard: durable one-row updates by eight clients and bulk inserts, each relative to an
 //! unguarded table in alternating rounds. Run by `make bench`; `MYSQL_SERVER` selects MySQL instead of MariaDB.
-//! With the argument `memory`, it measures the memory that the guard adds to the server instead.
+//! With the argument `memory`, it measures the memory that the guard adds to the server instead. With `checked`, it
+//! compares checked transactions with triggers, and with `brief` too, only for one round.
 
 #![allow(
     missing_docs,
@@ -12,6 +13,7 @@
     reason = "benchmark code"
 )]
 
+mod checked;
 mod memory;
 
 use std::time::{Duration, Instant};
@@ -30,8 +32,12 @@ const PIPELINE: usize = 25;
 
 #[tokio::main]
 async fn main() {
-    if std::env::args().any(|argument| argument == "memory") {
+    let has_argument = |name: &str| std::env::args().any(|argument| argument == name);
+    if has_argument("memory") {
         return memory::run().await;
+    }
+    if has_argument("checked") {
+        return checked::run(has_argument("brief")).await;
     }
     let server = Server::new();
     let rows: Vec<_> = (2..=ROWS).map(|id| format!("({id}, '')")).collect();
@@ -85,18 +91,21 @@ async fn ratio(
     }
     let mut ratios = Vec::new();
     for _ in 0..ROUNDS {
-        let guarded = rate(&mut sessions, |client| request("t", client)).await;
-        ratios.push(guarded / rate(&mut sessions, |client| request("plain", client)).await);
+        let guarded = rate(&mut sessions, |client| vec![request("t", client)]).await;
+        ratios.push(guarded / rate(&mut sessions, |client| vec![request("plain", client)]).await);
     }
     quantile(&mut ratios, 0.5)
 }
 
-async fn rate(sessions: &mut [Session], request: impl Fn(usize) -> String) -> f64 {
+/// How often per second the clients together complete their requests.
+async fn rate(sessions: &mut [Session], requests: impl Fn(usize) -> Vec<String>) -> f64 {
     let started = Instant::now();
     let clients = sessions.iter_mut().enumerate().map(async |(client, session)| {
-        let (sql, mut count) = (request(client), 0);
+        let (requests, mut count) = (requests(client), 0);
         while started.elapsed() < ROUND {
-            session.text(&sql).await;
+            for sql in &requests {
+                session.text(sql).await;
+            }
             count += 1;
         }
         f64::from(count) / started.elapsed().as_secs_f64()
