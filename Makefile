@@ -158,7 +158,7 @@ test-clients-released: ## run every scenario with the released worker libraries 
 test-differential: ## play a minute of random histories against guarded and unguarded databases, and compare the results
 	@hack/deps.sh $@
 	$(BUILD)
-	hack/differential.sh --seeds 9-12
+	hack/differential.sh --seeds 9-11,27
 
 .PHONY: test-differential-all
 test-differential-all: ## the same with more histories, and also on MySQL 8.4
@@ -314,10 +314,11 @@ bench-postgres: ## measure the overhead of the PostgreSQL guard; writes benches/
 	$(BENCH) postgres
 
 .PHONY: bench-mysql
-bench-mysql: ## measure the overhead of the MySQL guard on MariaDB, and its memory on MySQL 8.4; writes benches/results/latest.json
+bench-mysql: ## measure the overhead of the MySQL guard on MariaDB, its memory on MySQL 8.4, and checked transactions on both; writes benches/results/latest.json
 	@hack/deps.sh $@
 	$(CARGO) bench --locked --bench mysql
-	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(CARGO) bench --locked --bench mysql -- memory
+	$(CARGO) bench --locked --bench mysql -- checked
+	MYSQL_SERVER=$$(hack/mysql/server.sh 8.4) && export MYSQL_SERVER && $(CARGO) bench --locked --bench mysql -- memory && $(CARGO) bench --locked --bench mysql -- checked
 
 .PHONY: bench-redis
 bench-redis: ## measure the overhead of the Redis guard; writes benches/results/latest.json
