@@ -18,4 +18,4 @@ def command(libraries: Libraries) -> tuple[object, ...]:
     return "env", f"GEM_PATH={gem_path(libraries.directory)}", "ruby", shutil.copy(WORKERS / "ruby/worker.rb", libraries.directory)
 
 
-LANGUAGE = Language(command, postgres=("rails",), mysql=("rails-mysql",), embedded=("rails-sqlite",), with_copy=("rails",))
+LANGUAGE = Language(command, postgres=("rails",), mysql=("rails-mysql",), embedded=("rails-sqlite",), with_copy=("rails",), can_attach=True)

@@ -35,13 +35,19 @@ class Session
 
   SETUP = Mutex.new
 
+  class << self
+    # The model of the most recent `open`.
+    attr_accessor :last_model
+  end
+
   def initialize(socket)
     @socket = socket
   end
 
   def serve
     Dir.mktmpdir do |directory|
-      connect(*read.drop(1), directory)
+      command, *arguments = read
+      command == 'attach' ? attach : connect(*arguments, directory)
       block('')
     ensure
       close
@@ -63,13 +69,19 @@ class Session
       @model = Object.const_set("Record#{SecureRandom.hex}", Class.new(ActiveRecord::Base) { self.abstract_class = true })
       @model.establish_connection(config)
       @pool = @model.connection_pool
+      Session.last_model = @own_model = @model
     end
     execute('create table items (run varchar(64), note varchar(64))') if access == 'rails-sqlite'
   end
 
+  def attach
+    @model = Session.last_model
+    @pool = @model.connection_pool
+  end
+
   def close
     @loss&.kill&.join
-    SETUP.synchronize { @model&.remove_connection }
+    SETUP.synchronize { @own_model&.remove_connection }
     @socket.close
   end
 
