@@ -6,13 +6,13 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
-import psycopg
 import pytest
 from languages.ruby import gem_path
 from libraries import WORKERS
 from servers import ROOT, TIMEOUT, MySql, Postgres, run
 
-RailsTest = Callable[[str, str, str], None]
+RailsTest = Callable[..., None]
+FILES = {"triggers": "fenced check", "checked": "fenced check checked"}
 pytestmark = pytest.mark.unreleased
 
 
@@ -21,13 +21,13 @@ def mysql_url(mysql: MySql, user: str = "shop") -> str:
 
 
 @pytest.fixture
-def rails_test(directory: Path, tmp_path: Path) -> RailsTest:
+def rails_test(directory: Path, tmp_path: Path, guard: str) -> RailsTest:
     application = shutil.copytree(WORKERS / "ruby/app", tmp_path / "app")
     shutil.copy(ROOT / "examples/recipes/fence.rb", application)
 
-    def run_files(names: str, rails_env: str, url: str) -> None:
+    def run_files(names: str, rails_env: str, url: str, unguarded_url: str = "") -> None:
         inherited = {variable: value for variable, value in os.environ.items() if variable not in ("FENCEDLOCK_FENCING", "DATABASE_URL")}
-        environment = inherited | {"GEM_PATH": gem_path(directory), "RAILS_ENV": rails_env, "SHOP_URL": url}
+        environment = inherited | {"GEM_PATH": gem_path(directory), "RAILS_ENV": rails_env, "SHOP_URL": url, "UNGUARDED_URL": unguarded_url, "GUARD": guard}
         files = [f"-r./test/{name}_test" for name in names.split()]
         output = run("ruby", *files, "-e", "", cwd=application, env=environment, timeout=5 * TIMEOUT)
         assert re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors, 0 skips$", output, re.MULTILINE), output
@@ -35,12 +35,16 @@ def rails_test(directory: Path, tmp_path: Path) -> RailsTest:
     return run_files
 
 
-def test_rails_on_postgres(rails_test: RailsTest, postgres: Postgres, database: psycopg.Connection) -> None:
-    rails_test("fenced check", "production", postgres.url("scenarios"))
+@pytest.mark.parametrize("guard", FILES)
+def test_rails_on_postgres(rails_test: RailsTest, postgres: Postgres, guard: str, request: pytest.FixtureRequest) -> None:
+    database = request.getfixturevalue("checked_database" if guard == "checked" else "database")
+    rails_test(FILES[guard], "production", postgres.url(database.info.dbname), postgres.url("postgres"))
 
 
-def test_rails_on_mysql(rails_test: RailsTest, mysql: MySql) -> None:
-    rails_test("fenced check", "production", mysql_url(mysql))
+@pytest.mark.parametrize("guard", FILES)
+def test_rails_on_mysql(rails_test: RailsTest, guard: str, request: pytest.FixtureRequest) -> None:
+    mysql = request.getfixturevalue("checked_mysql" if guard == "checked" else "mysql")
+    rails_test(FILES[guard], "production", mysql_url(mysql), mysql_url(mysql, "stranger"))
 
 
 def test_rails_with_fencing_off_on_sqlite(rails_test: RailsTest, tmp_path: Path) -> None:

@@ -65,11 +65,12 @@ module Fencedlock
       proc { |*arguments, **options| Claims.with(scopes) { block.call(*arguments, **options) } }
     end
 
-    # Yields the driver's connection with the current claims, as for COPY. On PostgreSQL, the block must not end its transaction.
+    # Yields the driver's connection with the current claims, as for COPY. The block must not end its transaction.
     def with_raw_connection(database: ActiveRecord::Base)
       database.connection_pool.with_connection do |adapter|
         # The block's SQL is unknown, so it counts as a write.
-        adapter.fencedlock_session.run('COPY', nil) { yield adapter.raw_connection }
+        write = proc { adapter.fencedlock_session.run('INSERT', nil) { yield adapter.raw_connection } }
+        Claims.checked(Claims.text(Claims.scopes)).any? ? adapter.transaction(&write) : write.call
       end
     end
   end

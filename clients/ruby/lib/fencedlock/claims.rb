@@ -8,6 +8,8 @@ module Fencedlock
     KEY = :fencedlock_scopes
     # Under `fencedlock run`, the whole process is inside the lock.
     PROCESS_CLAIM = ENV.fetch('FENCEDLOCK_CLAIM', '').b.freeze
+    # The claim of a key whose guard has checked transactions. A Lease's holder may have the suffix too, but not this form.
+    CHECKED = /^[^=\n]+=\d{1,16}@(?:[0-9a-f-]{36}|\d+-[0-9a-f]{16})-checked$/
 
     class << self
       # A frozen list, with the innermost scope last.
@@ -27,6 +29,11 @@ module Fencedlock
       # Like `text`, but keeps a claim that a new hold of its key has replaced.
       def join(scopes)
         [PROCESS_CLAIM, *scopes.map { |scope| scope.claim.b }].reject(&:empty?).uniq.join("\n")
+      end
+
+      # The claims in `text` for which each transaction must call `fencedlock.enter`.
+      def checked(text)
+        text.b.scan(CHECKED)
       end
 
       # Leaves out each scope that has ended and is followed by a new hold of its key.

@@ -13,7 +13,7 @@ module Fencedlock
 
     # Calls a function in a transaction of its own, and returns its value.
     def call(function, name, *arguments)
-      GuardErrors.translate { with_idle_session { |session| session.call(function, [name, *arguments]) } }
+      GuardErrors.translate { with_idle_session { |session| call_in(session, function, [name, *arguments]) } }
     rescue ActiveRecord::StatementInvalid => e
       raise unless GuardErrors.kind(e) == :no_guard
 
@@ -25,6 +25,10 @@ module Fencedlock
       call(function, name, *arguments).dup.force_encoding(Encoding::UTF_8)
     rescue ActiveRecord::StatementInvalid => e
       raise unless GuardErrors.kind(e) == :fence_moved
+    end
+
+    def pool?(pool)
+      @pool.equal?(pool)
     end
 
     def may_skip_fence?(name)
@@ -47,6 +51,15 @@ module Fencedlock
     end
 
     private
+
+    # A guard of an earlier release has only take_key.
+    def call_in(session, function, arguments)
+      session.call(function, arguments)
+    rescue ActiveRecord::StatementInvalid => e
+      raise unless function == :take_checked && GuardErrors.kind(e) == :no_guard
+
+      session.call(:take_key, arguments)
+    end
 
     def with_session
       as_writer do

@@ -15,6 +15,8 @@ module Fencedlock
       super
       @is_sending = false
       @scopes = TransactionScopes.new
+      @has_enter = false
+      @unchecked_claims = nil
       forget_transaction
     end
 
@@ -73,12 +75,30 @@ module Fencedlock
       check_statement(sql)
       @adapter.materialize_transactions
       in_transaction? ? @scopes.join : @scopes.clear
-      @scopes.of_statement
+      @scopes.of_statement.tap { |scopes| reject_unchecked(scopes, sql) if Claims.checked(Claims.text(scopes)).any? }
     end
 
-    # Active Record sends settings of its own, even for a take.
-    def count_statement(scopes, sql)
-      scopes.each(&:count_statement) unless SqlText.control(sql) || SqlText.without_rows?(sql)
+    # Counts the statement, and returns true if its transaction must call `enter`. Active Record sends settings of its own, even for a take.
+    def register_statement(scopes, claims, sql)
+      return false if claims.empty? || SqlText.without_rows?(sql)
+
+      checks?(scopes, claims).tap { |is_checked| (is_checked ? scopes : scopes.reject(&:checked?)).each(&:count_statement) }
+    end
+
+    # Active Record sends no write while it prevents them, and takes MySQL's `enter` for one.
+    def checks?(scopes, claims)
+      Claims.checked(claims).any? && !@adapter.preventing_writes? && guarded?(scopes, claims)
+    end
+
+    # A hold may also use a database without any guard, such as that of a job queue. Its guard may be installed later.
+    def guarded?(scopes, claims)
+      return true if @has_enter || scopes.any? { |scope| scope.checked? && scope.database&.pool?(@adapter.pool) }
+      return false if claims == @unchecked_claims
+      return true if (@has_enter = enter_exists?)
+
+      @unchecked_claims = claims
+      Log.warn_once("statements on the database #{@adapter.pool.db_config.database} are not fenced, because it has no guard that this user may call")
+      false
     end
 
     # Runs Active Record's COMMIT.
@@ -125,8 +145,15 @@ module Fencedlock
       forget_transaction
     end
 
+    def undo_savepoint
+      @entered = nil
+    end
+
     def forget_transaction
       @refusal = nil
+      # The claims for which the open transaction is known to be checked. Through the raw connection, that can end unseen.
+      @entered = nil
+      @has_raw_access = false
     end
 
     # Marks the time between a claim and the end of its statement.
@@ -136,6 +163,12 @@ module Fencedlock
       yield
     ensure
       @is_sending = was_sending
+    end
+
+    def warn_of_raw_access
+      call_site = caller.find { |frame| !frame.start_with?(File.dirname(__FILE__), '<internal:') }
+      Log.warn_once('raw_connection was called in a hold but outside a transaction, so writes through it are not fenced. ' \
+                    "Use Fencedlock.with_raw_connection at #{call_site}")
     end
 
     def select_value(sql)

@@ -35,7 +35,8 @@ module Fencedlock
       private
 
       def with_claims(claims)
-        @run.call("SELECT set_config('fencedlock.claim', #{format(ALL_CLAIMS, SqlText.postgres_literal(claims))}, true)")
+        all = format(ALL_CLAIMS, SqlText.postgres_literal(claims))
+        @run.call(Claims.checked(claims).any? ? "SELECT fencedlock.enter(#{all})" : "SELECT set_config('fencedlock.claim', #{all}, true)")
         yield
       end
     end
@@ -47,19 +48,25 @@ module Fencedlock
       def with_claims(claims)
         @run.call("SET @fencedlock_claim = CONCAT_WS(x'0a', @fencedlock_claim, #{SqlText.mysql_literal(claims)})")
         begin
+          has_entered = enter(claims)
           yield
         rescue Exception => e # rubocop:disable Lint/RescueException
           failure = e
           raise
         ensure
-          finish(claims, failure)
+          finish(claims, failure, has_entered)
         end
       end
 
+      def enter(claims)
+        @run.call('CALL fencedlock.enter(@fencedlock_claim)') if Claims.checked(claims).any?
+        true
+      end
+
       # An error here means that the connection is unusable, and must not hide the block's.
-      def finish(claims, failure)
+      def finish(claims, failure, has_entered)
         @run.call("SET @fencedlock_claim = NULLIF(LEFT(@fencedlock_claim, LENGTH(@fencedlock_claim) - #{claims.bytesize + 1}), '')")
-        abort_transaction if failure && GuardErrors.kind(failure) == :not_owner
+        abort_transaction if failure && (!has_entered || GuardErrors.kind(failure) == :not_owner)
       rescue StandardError
         raise unless failure
       end

@@ -70,7 +70,7 @@ module Fencedlock
     def with_ticket(&work)
       ticket = @database.call(:ticket, @name)
       acquire(work) do
-        until (claim = @database.take(:take_key, @name, Integer(ticket), @key))
+        until (claim = @database.take(:take_checked, @name, Integer(ticket), @key))
           ticket = @database.call(:ticket, @name)
           clear_query_caches
           break unless @lock.owned?

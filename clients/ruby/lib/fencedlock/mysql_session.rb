@@ -1,11 +1,19 @@
 # frozen_string_literal: true
 
 require_relative 'fenced_session'
+require_relative 'sql_text'
+require_relative 'mysql_check'
+require_relative 'mysql_off_mode'
+require_relative 'mysql_snapshot'
+require_relative 'mysql_text'
 
 module Fencedlock
   # On MySQL and MariaDB the claim outlives its transaction, and a refusal undoes only its statement. This class makes up for both.
   class MysqlSession < FencedSession
-    FUNCTIONS = %i[ticket take_key extend_key].freeze
+    include MysqlCheck
+    include MysqlOffMode
+
+    FUNCTIONS = %i[ticket take_checked take_key extend_key].freeze
     # MariaDB tells whether a transaction is open. In an open one, MySQL rejects the whole statement with IN_TRANSACTION because of its last
     # assignment, which changes nothing.
     FRESH_IF_IDLE = 'IF(FALSE /*M! OR NOT @@in_transaction */ /*!80000 OR TRUE */, %s, @fencedlock_fresh_claim) ' \
@@ -20,11 +28,18 @@ module Fencedlock
       @sent = ''
       # The claims that were held at the last BEGIN. Active Record sends that only before a transaction's first statement.
       @claims_at_begin = ''
+      @snapshot = MysqlSnapshot.new { held_claims }
     end
 
     def run(sql, label)
-      is_begin = (label == TRANSACTION_LABEL && sql.match?(BEGIN_AT_END)) || SqlText.control(sql) == :begin
-      super.tap { @claims_at_begin = Claims.text(@scopes.all | Claims.scopes) if is_begin }
+      return yield if label == LABEL
+
+      @adapter.lock.synchronize do
+        has_succeeded = false
+        super.tap { has_succeeded = true }
+      ensure
+        has_succeeded && begins?(sql, label) ? follow_begin(sql, label) : follow_statement(sql, label, has_succeeded)
+      end
     end
 
     def call(function, arguments)
@@ -32,11 +47,6 @@ module Fencedlock
 
       # Since Rails 7.1, the driver's connection exists only after the first statement.
       select_value("CALL fencedlock.#{function}(#{quote_list(arguments)})").tap { reject_driver_reconnect }
-    end
-
-    def may_skip_fence?(name)
-      guards, triggers = [OffMode::MYSQL_GUARDS, OffMode::MYSQL_TRIGGERS].map { |sql| sql.sub('?') { @adapter.quote(name) } }
-      confirmed_if_readable?(guards) || select_value(triggers) == 1
     end
 
     def foreign_transaction
@@ -53,11 +63,10 @@ module Fencedlock
 
     # A needless SET would reset the driver's `affected_rows` and `last_id`.
     def prepare_raw_access
-      return unless involved?
-
-      raise_if_refused(nil)
-      claims = Claims.text(scopes_for('').each(&:count_statement))
-      send_claims(claims) unless claims == @sent
+      @has_raw_access = true
+      @is_surely_open = false
+      send_claims_for_raw_access if involved?
+      @snapshot.start
     end
 
     def reset
@@ -73,12 +82,54 @@ module Fencedlock
 
     def check_statement(_sql); end
 
+    def held_claims
+      Claims.text(@scopes.all | Claims.scopes)
+    end
+
+    def begins?(sql, label)
+      (label == TRANSACTION_LABEL && sql.match?(BEGIN_AT_END)) || SqlText.control(sql) == :begin || SqlText::CHAIN.match?(sql.b)
+    end
+
+    def follow_begin(sql, label)
+      @has_begun = true
+      @is_surely_open = !@has_raw_access
+      @claims_at_begin = held_claims
+      @snapshot.begin_transaction(sql, is_lazy: label == TRANSACTION_LABEL && @adapter.transaction_open?)
+    end
+
+    # Text without a checked claim is not examined, so that other statements stay cheap.
+    def follow_statement(sql, label, has_succeeded)
+      @is_surely_open &&= has_succeeded && (label == TRANSACTION_LABEL || (Claims.checked(held_claims).any? && text_kind(sql) == :plain))
+      @snapshot.follow(sql)
+    end
+
+    # Without a transaction, nothing would keep the check until the caller's statement.
+    def send_claims_for_raw_access
+      raise_if_refused(nil)
+      scopes = scopes_for('')
+      claims = Claims.text(scopes)
+      if !checks?(scopes, claims)
+        scopes.reject(&:checked?).each(&:count_statement)
+      elsif @has_begun
+        return checked { with_claims(scopes, '') { nil } } unless @entered == claims
+      else
+        warn_of_raw_access
+      end
+      send_claims(claims) unless claims == @sent
+    end
+
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.
     def with_claims(scopes, sql, &statement)
       claims = Claims.text(scopes)
-      count_statement(scopes, sql)
+      return with_check(scopes, claims, &statement) if register_statement(scopes, claims, sql)
+
       send_claims(claims) unless claims.empty? && @sent == ''
-      claims.empty? ? yield : sending(&statement).tap { read_remaining_results }
+      claims.empty? ? yield : send_statement(&statement)
+    end
+
+    # A refusal can follow a procedure's first result. Since Rails 7.2, Active Record reads the other results itself.
+    def send_statement(&statement)
+      sending(&statement).tap { with_driver_errors { @adapter.fencedlock_driver.try(:abandon_results!) } }
     end
 
     def send_claims(claims)
@@ -94,14 +145,13 @@ module Fencedlock
       fresh = in_transaction? ? SqlText.mysql_literal(@claims_at_begin) : format(FRESH_IF_IDLE, SqlText.mysql_literal(claims))
       @adapter.execute("#{statement}, @fencedlock_fresh_claim = #{fresh}", LABEL)
     rescue ActiveRecord::StatementInvalid => e
-      raise unless e.cause.try(:error_number) == IN_TRANSACTION || e.cause.try(:error_code) == IN_TRANSACTION
+      raise unless GuardErrors.code(e) == IN_TRANSACTION
 
       @adapter.execute(statement, LABEL)
     end
 
-    # A refusal can follow a procedure's first result. Since Rails 7.2, Active Record does this itself.
-    def read_remaining_results
-      @adapter.fencedlock_driver.try(:abandon_results!)
+    def with_driver_errors
+      yield
     rescue StandardError => e
       raise ActiveRecord::StatementInvalid, "#{e.class}: #{e.message}"
     end
@@ -126,24 +176,11 @@ module Fencedlock
       %i[rollback restart].include?(control)
     end
 
-    # A refusal stays, because it has rolled back the whole transaction.
-    def undo_savepoint; end
-
-    def begin_transaction
-      super
-      @has_begun = true
-    end
-
     def forget_transaction
       super
       @has_begun = false
-    end
-
-    # Most users may not read the guard's tables.
-    def confirmed_if_readable?(sql)
-      select_value(sql) == 1
-    rescue ActiveRecord::StatementInvalid
-      false
+      # False if the server may have ended the transaction since it was last asked.
+      @is_surely_open = false
     end
   end
 end

@@ -5,6 +5,10 @@ require_relative 'fenced_session'
 module Fencedlock
   # On PostgreSQL the claim is local to a transaction, so it never reaches the next user of a connection, also behind PgBouncer.
   class PostgresSession < FencedSession
+    ENTER_EXISTS = 'SELECT count(*) > 0 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace ' \
+                   "WHERE n.nspname = 'fencedlock' AND p.proname = 'enter' AND has_schema_privilege(n.oid, 'usage')"
+    TEXT_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
+
     def call(function, arguments)
       # Active Record would warn about the unknown type `void`.
       @adapter.transaction(isolation: :read_committed) { select_value("SELECT fencedlock.#{function}(#{quote_list(arguments)})::text") }
@@ -24,13 +28,11 @@ module Fencedlock
 
     # Rejecting the call outside a transaction would break gems that write no rows, such as Action Cable's adapter.
     def prepare_raw_access
+      @has_raw_access = true
       return unless involved?
       return run('', nil) { nil } if status == ::PG::PQTRANS_INTRANS
-      return if status != ::PG::PQTRANS_IDLE || @has_warned || Claims.text(Claims.scopes).empty?
 
-      @has_warned = true
-      Log.warn('raw_connection was called in a hold but outside a transaction, so writes through it carry no claim. ' \
-               "Use Fencedlock.with_raw_connection at #{call_site}")
+      warn_of_raw_access if status == ::PG::PQTRANS_IDLE && !Claims.text(Claims.scopes).empty?
     end
 
     private
@@ -38,16 +40,48 @@ module Fencedlock
     def check_statement(sql)
       return if Claims.text(Claims.scopes).empty? || !SqlText::DROPS_CLAIM.match?(SqlText.code(sql))
 
-      raise Error, "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
+      raise Error, TEXT_DROPS_CLAIM
+    end
+
+    # It also applies after the hold, while the transaction keeps the claim.
+    def reject_unchecked(_scopes, sql)
+      raise Error, TEXT_DROPS_CLAIM if SqlText::CONTINUES_AFTER_ENDING.match?(SqlText.code(sql))
     end
 
     def with_claims(scopes, sql, &statement)
       claims = Claims.text(scopes)
-      # A failed transaction accepts only a rollback. Maintenance writes no rows, and may be unable to run in a transaction.
-      return yield if claims.empty? || status == ::PG::PQTRANS_INERROR || SqlText::MAINTENANCE.match?(SqlText.code(sql))
+      return yield if claims.empty?
 
-      count_statement(scopes, sql)
-      in_transaction? ? send_claims(claims, &statement) : in_own_transaction { send_claims(claims, &statement) }
+      code = SqlText.code(sql)
+      # A failed transaction accepts only a rollback. Maintenance writes no rows, and may be unable to run in a transaction.
+      return without_check(&statement) if status == ::PG::PQTRANS_INERROR || SqlText::MAINTENANCE.match?(code)
+
+      is_checked = register_statement(scopes, claims, sql)
+      within_transaction { is_checked ? with_check(scopes, claims, code, &statement) : send_claims(claims, &statement) }
+    end
+
+    def with_check(scopes, claims, code, &statement)
+      @adapter.materialize_transactions
+      # Active Record does not notice that SQL text or the driver has ended its transaction.
+      raise Error, TEXT_DROPS_CLAIM if status == ::PG::PQTRANS_IDLE
+
+      if @entered != claims || @has_raw_access
+        @adapter.execute("SELECT fencedlock.enter(#{SqlText.postgres_literal(claims)})", LABEL)
+        @entered = @sent = claims
+        @scopes.keep(scopes)
+      end
+      # A later statement of the text may roll back to a savepoint.
+      @entered = nil if SqlText::SEVERAL.match?(code)
+      sending(&statement)
+    end
+
+    def without_check
+      @entered = nil
+      yield
+    end
+
+    def enter_exists?
+      select_value(ENTER_EXISTS) == true
     end
 
     # COMMIT runs the deferred triggers of earlier statements, so it needs all their claims.
@@ -62,7 +96,11 @@ module Fencedlock
     def send_claims(claims, &statement)
       @adapter.execute("SET LOCAL fencedlock.claim = #{SqlText.postgres_literal(claims)}", LABEL)
       @sent = claims
-      sending(&statement)
+      without_check { sending(&statement) }
+    end
+
+    def within_transaction(&block)
+      in_transaction? ? yield : in_own_transaction(&block)
     end
 
     def in_own_transaction(&block)
@@ -77,6 +115,7 @@ module Fencedlock
     end
 
     def undo_savepoint
+      super
       @refusal = nil
       @sent = nil
     end
@@ -85,10 +124,6 @@ module Fencedlock
       super
       # The value of fencedlock.claim in the open transaction, or nil if it is unknown.
       @sent = nil
-    end
-
-    def call_site
-      caller.find { |frame| !frame.start_with?(File.dirname(__FILE__), '<internal:') }
     end
 
     def status

@@ -26,6 +26,10 @@ module Fencedlock
       @statements += 1
     end
 
+    def checked?
+      Claims.checked(@claim).any?
+    end
+
     def running?
       !@has_ended
     end

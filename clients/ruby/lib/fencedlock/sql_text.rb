@@ -14,7 +14,10 @@ module Fencedlock
     DROPS_CLAIM = /\A#{BLANK}(begin|start|end)\b|(\A|;)#{BLANK}#{ENDING}/i
     MAINTENANCE = /\A#{BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*\z/i
     # One statement that neither reads nor writes rows. A parenthesis might call a function.
-    WITHOUT_ROWS = /\A#{BLANK}(set|reset|show|use|savepoint|release|lock)\b[^;(]*;?\s*\z/i
+    WITHOUT_ROWS = /\A#{BLANK}(set|reset|show|use|lock|begin|start|savepoint|release|commit|end|rollback|abort)\b[^;(]*;?\s*\z/i
+    CHAIN = /\A#{BLANK}(commit|rollback)(\s+work)?\s+and\s+chain\b/i
+    SEVERAL = /;\s*\S/
+    CONTINUES_AFTER_ENDING = /(\A|;)\s*(commit|end|rollback|abort|prepare\s+transaction)\b[^;]*;\s*\S/i
 
     QUOTE_START = %r{--|/\*|['"]|(?<![0-9A-Za-z_$\x80-\xff])(?:[eE]'|\$(?:[A-Za-z_\x80-\xff][0-9A-Za-z_\x80-\xff]*+)?\$)}n
     QUOTE_REST = {

@@ -24,7 +24,12 @@ module Fencedlock
       @all |= Claims.scopes
     end
 
-    # A statement carries its own scopes and its transaction's. One in a hold leaves out the earlier holds that began and ended in the transaction.
+    # The transaction has been checked for these scopes.
+    def keep(scopes)
+      @kept |= scopes.select(&:checked?)
+    end
+
+    # A statement carries its own scopes and its transaction's. One in a hold leaves out the earlier holds that have ended and are not kept.
     def of_statement
       own = Claims.scopes
       Claims.current(own.empty? ? @all : (@all - own).select { |scope| scope.running? || @kept.include?(scope) } + own)

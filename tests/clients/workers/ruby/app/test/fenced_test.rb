@@ -383,7 +383,9 @@ class FencedTest < ActiveSupport::TestCase
 
   test 'a row lock can be the lock' do
     item = create('row')
-    claim = hold(->(&work) { item.with_lock(&work) }) { |fence| create('held') && fence.claim }
+    # On MySQL, a checked transaction that began before the take must keep no snapshot.
+    isolation = (:read_committed unless HAS_TRIGGERS)
+    claim = hold(->(&work) { Item.transaction(isolation:) { item.with_lock(&work) } }) { |fence| create('held') && fence.claim }
     assert_equal ['held', claim], rows.last
   end
 
@@ -427,17 +429,20 @@ class FencedTest < ActiveSupport::TestCase
       assert_equal [[nil, claim]], rows
     end
 
-    test 'COMMIT carries the claim of every hold for deferred triggers' do
-      write = lambda do |&before_commit|
-        Item.transaction do
-          first = hold { |fence| Item.connection.execute("insert into deferred values ('#{key}')") && fence.claim }
-          [first, hold_other { |fence| items.count && fence.claim }].tap { before_commit&.call }
+    # A take would wait for a checked transaction.
+    if HAS_TRIGGERS
+      test 'COMMIT carries the claim of every hold for deferred triggers' do
+        write = lambda do |&before_commit|
+          Item.transaction do
+            first = hold { |fence| Item.connection.execute("insert into deferred values ('#{key}')") && fence.claim }
+            [first, hold_other { |fence| items.count && fence.claim }].tap { before_commit&.call }
+          end
         end
+        claims = write.call
+        assert_raises(LOST) { write.call { take_over } }
+        assert_raises(LOST) { write.call { hold { items.count } } }
+        assert_equal [['deferred', claims.join("\n")]], rows
       end
-      claims = write.call
-      assert_raises(LOST) { write.call { take_over } }
-      assert_raises(LOST) { write.call { hold { items.count } } }
-      assert_equal [['deferred', claims.join("\n")]], rows
     end
 
     test 'a savepoint confines a refusal' do
@@ -468,12 +473,15 @@ class FencedTest < ActiveSupport::TestCase
       assert_equal [[1, 2]], read.call
     end
 
-    test 'the released recipe works beside the gem' do
-      require Rails.root.join('fence')
-      lock = Struct.new(:acquire, :release).new(true)
-      assert_raises(Fence::LostOwnership) { Fence.hold(REPORT, key, lock) { |fence| take_over && fence.transaction { create('stale') } } }
-      Fence.hold(REPORT, key, lock) { |fence| fence.transaction { create('held') } }
-      assert_match(/\A#{REPORT}=/, rows.to_h.fetch('held'))
+    # The recipe calls take_key.
+    if HAS_TRIGGERS
+      test 'the released recipe works beside the gem' do
+        require Rails.root.join('fence')
+        lock = Struct.new(:acquire, :release).new(true)
+        assert_raises(Fence::LostOwnership) { Fence.hold(REPORT, key, lock) { |fence| take_over && fence.transaction { create('stale') } } }
+        Fence.hold(REPORT, key, lock) { |fence| fence.transaction { create('held') } }
+        assert_match(/\A#{REPORT}=/, rows.to_h.fetch('held'))
+      end
     end
   else
     test "the driver's own reconnect is rejected" do

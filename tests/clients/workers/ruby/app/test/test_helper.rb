@@ -25,6 +25,7 @@ module Guarded
 
   LOST = Fencedlock::LostOwnership
   IDLE = Fencedlock::NothingChecked
+  HAS_TRIGGERS = ENV.fetch('GUARD') == 'triggers'
 
   # As in a request or job, the query cache is enabled.
   def run = Rails.application.executor.wrap { super }
