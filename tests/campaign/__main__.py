@@ -17,7 +17,7 @@ from campaign.checker import Finding, check
 from campaign.defects import FAULT_OF, LOCK_OF, NEEDS_OPEN_WRITE, PROGRAM, WORLD
 from campaign.history import History, read
 from campaign.report import figures, tell
-from campaign.schedule import ALL_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OWNERS, SLOW_FAULTS, schedule
+from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, CONTROLLER_LOCK, EXTRA_FAULTS, FAULTS, LOCKS, NEEDS, OWNERS, SLOW_FAULTS, schedule
 from campaign.world import ROOT, Release, World
 
 CALM = 50
@@ -139,10 +139,10 @@ def main() -> int:
     one.add_argument("--steps", type=int, default=100)
     one.add_argument("--binary", type=Path, required=True, help="the program fencedlock")
     scope = one.add_mutually_exclusive_group()
-    scope.add_argument("--all", action="store_true", help="add every optional lock, web tier and fault")
+    scope.add_argument("--all", action="store_true", help="add every optional web tier and fault, and the locks e to i")
     scope.add_argument("--upgrade-from", type=release, help="begin with what hack/older-release.sh prints, and upgrade while owners change")
     one.add_argument("--release", type=release, help="test what hack/older-release.sh prints, instead of the binary and this chart")
-    one.add_argument("--locks", type=partial(names, ALL_LOCKS), default=(), help="run only these locks, such as d,i")
+    one.add_argument("--locks", type=partial(names, ALL_LOCKS + CHECKED_LOCKS), default=(), help="run only these locks, such as d,i")
     faults = [fault for fault in (*FAULTS, *EXTRA_FAULTS, *SLOW_FAULTS) if fault]
     one.add_argument("--faults", type=partial(names, faults), default=(), help="inject only these faults, in turn")
     one.add_argument("--expect", nargs="+", default=(), metavar="LOCK:RULE", help="pass only if each of these is found")

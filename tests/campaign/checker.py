@@ -15,6 +15,8 @@ Why a finding is one. No rule compares clocks of two machines, and none trusts w
 - `updated` says: an owner with an active grant read the highest number, and wrote in the same transaction. A former owner's write between the two numbers was hidden from that read.
 - `took` and `wrote` are acknowledged takes and writes of the replicated lock, with the primary that answered. A failover may forget them only if the lock was not Enforced when
   that primary lost its replica, because a warning after that moment comes too late, nor when that replica was `promoted`.
+- `checked-take` says: a take was acknowledged, and *then* its worker counted the committed rows of that report with a lower epoch. If `checked-rows`, the table at the end of that life, has more,
+  a former owner committed after the take. `checked-recovery` is the same count after `fencedlock recover`. A failover can only lower the final count.
 - `taken-over` says: a process saw the grant of epoch N, in any state, and injects no fault until the next step or calm.
 - `slow-write` says: a webhook held a request of this epoch until the time `released`, and afterwards the API server had stored it or not.
 - Statuses come from one API server in the order of its resourceVersions. Missing some of them hides faults, and invents none.
@@ -25,13 +27,14 @@ from __future__ import annotations
 
 import itertools
 import math
+from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
 from campaign.history import Event
-from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
+from campaign.schedule import CHECKED_LOCKS, CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
 
 PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
@@ -42,7 +45,7 @@ WRITE_DEADLINE = 34.0
 CLOSING = 20.0
 """For how many seconds after a takeover a healthy operator may leave the former owner admitted."""
 
-EXTERNAL = (KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK)
+EXTERNAL = (KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK, *CHECKED_LOCKS)
 """The locks whose owners take the fence themselves."""
 
 RESTLESS = 60
@@ -81,6 +84,7 @@ def check(events: list[Event]) -> list[Finding]:
     """Every finding, by the order of the rules."""
     rules: tuple[Callable[[list[Event]], list[Finding]], ...] = (broken, untried, accused, stale, order, undrained, slow_writes, premature, unknown, epochs, repeated_takes, kept_out)
     rules += (still_admitted, lost, lost_updates, old_snapshots, operations, keys, lost_takes, replicated_takes, promotions, shared_table, false_alarms, false_rollbacks, miscounted, restless, grown)
+    rules += (checked_tables, checked_takes, checked_verdicts)
     return [finding for rule in rules for finding in rule(events)]
 
 
@@ -497,6 +501,67 @@ def replicated_takes(events: list[Event]) -> list[Finding]:
                 says = f"server {write['server']} accepted a write of report {write['report']} under epoch {write['epoch']}, after epoch {take['epoch']} had taken it"
                 says += f", and the lock was Enforced while server {take['server']} was without its replica" if rule == "false-green" else ""
                 found.setdefault(rule, Finding(rule, REPLICATED_LOCK, says, [take, write]))
+    return list(found.values())
+
+
+def _late_commit(events: list[Event], table: Event) -> Finding | None:
+    """The first take or recovery after which a former owner added a row to this copy of a table."""
+    by_report: dict[int, list[int]] = defaultdict(list)
+    for report, _, epoch in sorted(table["entries"], key=lambda row: row[2]):
+        by_report[report].append(epoch)
+    own = [(at, event) for at, event in enumerate(events) if (event.get("lock"), event.get("life")) == (table["lock"], table["life"])]
+    for at, take in own:
+        if take["what"] not in ("checked-take", "checked-recovery") or (late := bisect_left(by_report[take["report"]], take["epoch"]) - take["former_rows"]) <= 0:
+            continue
+        # A worker may have been killed before it recorded its write.
+        ends = [end for end, one in own if end > at and one["what"] == "checked-write" and one["report"] == take["report"] and one["epoch"] < take["epoch"]]
+        green = _verdicts(events, table["lock"], at, min(ends, default=len(events))) == {"RiskAccepted"}
+        says = f"former owners committed {late} rows of report {take['report']} after all epochs below {take['epoch']} were fenced off"
+        says += ", and the lock said RiskAccepted all the time" if green else ""
+        return Finding("false-green" if green else "stale-write", table["lock"], says, [take, *(events[end] for end in ends[:1])])
+    return None
+
+
+def checked_tables(events: list[Event]) -> list[Finding]:
+    """A lock with checked transactions admitted a former owner, or lost an update or a write. Reports the first violation of each kind in each life."""
+    found = []
+    asked = max((at for at, event in enumerate(events) if event["what"] == "reads"), default=len(events))
+    for (lock, life), table in {(event["lock"], event["life"]): event for event in _of(events, "checked-rows")}.items():
+        if late := _late_commit(events, table):
+            found.append(late)
+        # Each job stores one more than the highest total that it has read.
+        totals = Counter((report, total) for report, total, _ in table["entries"] if total is not None)
+        repeated = sorted(row for row, count in totals.items() if count > 1)
+        found += [Finding("update-lost", lock, f"two transactions set the total of report {report} to {total}") for report, total in repeated[:1]]
+        rows = {tuple(row) for row in table["entries"]}
+        writes = [event for event in _of(events[:asked], "checked-write") if (event["lock"], event["life"]) == (lock, life)]
+        absent = [write for write in writes if (write["report"], write["total"], write["epoch"]) not in rows]
+        found += [Finding("write-lost", lock, f"a write under epoch {write['epoch']} was acknowledged, and the server does not have it", [write]) for write in absent[:1]]
+    return found
+
+
+def checked_takes(events: list[Event]) -> list[Finding]:
+    """A lock with checked transactions issued an epoch twice, or no former owner tested it."""
+    found: dict[str, Finding] = {}
+    takes: dict[tuple[str, int], Event] = {}
+    for take in _of(events, "checked-take"):
+        if (earlier := takes.setdefault((take["lock"], take["epoch"]), take)) is not take:
+            found.setdefault(take["lock"], Finding("epoch-repeated", take["lock"], f"epoch {take['epoch']} was issued twice", [earlier, take]))
+    untested = {event["lock"] for event in _of(events, "checked-rows")} - {event["lock"] for event in _of(events, "checked-refused") if event["is_former_owner"]}
+    is_long = len(_of(events, "step")) >= ENOUGH
+    return [*found.values(), *(Finding("untried", lock, "no former owner of a key was refused") for lock in sorted(untested) if is_long)]
+
+
+def checked_verdicts(events: list[Event]) -> list[Finding]:
+    """A guard without triggers was called Enforced, or issued a claim that no library would check."""
+    found: dict[tuple[str, str], Finding] = {}
+    for at, event in enumerate(events):
+        lock = event["boundary"].partition("-")[2] if event["what"] == "boundary" else event.get("lock", "")
+        if event["what"] in ("status", "boundary") and lock in CHECKED_LOCKS and event["verdict"] == "Enforced":
+            found.setdefault((lock, "verdict"), Finding("false-green", lock, "the verdict was Enforced, although a write without `enter` is admitted", [event]))
+        elif event["what"] == "unchecked-take":
+            rule = "false-green" if _verdicts(events, lock, at, at) == {"RiskAccepted"} else "unchecked-take"
+            found.setdefault((lock, rule), Finding(rule, lock, f"{event['routine']} returned {event['claim']}, whose transactions would not be checked", [event]))
     return list(found.values())
 
 

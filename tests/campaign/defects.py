@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from campaign.schedule import CONDITIONAL_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK
+from campaign.schedule import CHECKED_POSTGRES_LOCK, CONDITIONAL_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK
 
 # Whoever is let in holds two locks, and an activation waits for both. With one of them missing nothing is wrong yet.
 NO_SECOND_LOCK = ("coalesce(pg_sequence_last_value(@let_in_oid@), 1) > 0", "true")
@@ -27,6 +27,7 @@ PROGRAM = {
     "floor-not-compared": [("found and ticket >= coalesce(pg_sequence_last_value(@floor_oid@), 0)", "found")],
     "take-never-terminates": [("where not @observes@ and l.locktype = 'advisory'", "where false")],
     "take-not-durable": [("perform set_config('synchronous_commit', 'on', true);\n  end if;\n  loop", "null; end if; loop")],
+    "enter-without-lock": [("is_locked := pg_advisory_xact_lock_shared(hashtextextended(line, 0))", "is_locked := 1")],
     "mysql-guard-without-lock": [(" lock in share mode", "")],
     "mysql-other-writers-checked": [("if not (@fencedlock_claim is null and ", "if not (false and "), ("if(offered is null, @is_other_writer@,", "if(offered is null, false,")],
 }
@@ -40,6 +41,7 @@ WORLD = {
     "epoch-forgotten": "a lock's status goes back to the epoch before",
     "termination-reported-early": "a pod is reported as terminated while its process still runs",
     "read-before-take": "a worker of the keyed lock reads the data before it takes the fence",
+    "check-before-begin": "a worker calls `enter` before its transaction begins",
     "empty-result-ignored": "the application treats a conditional update that changed no row as a success",
     "web-named-like-owner": "the web tier's Redis user has the name of a former owner",
     "former-primary-still-used": "the operators' connections lead to a deposed primary",
@@ -50,6 +52,7 @@ KEYED = ("other-writers-checked", "fence-read-from-snapshot", "key-column-ignore
 LOCK_OF = {
     **dict.fromkeys((*KEYED, "take-not-durable", "read-before-take"), KEYED_LOCK),
     **dict.fromkeys(("mysql-guard-without-lock", "mysql-other-writers-checked"), MYSQL_LOCK),
+    **dict.fromkeys(("enter-without-lock", "check-before-begin"), CHECKED_POSTGRES_LOCK),
     "empty-result-ignored": CONDITIONAL_LOCK,
     "token-not-compared": ORDERED_LOCK,
 }

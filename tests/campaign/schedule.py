@@ -22,7 +22,9 @@ CONDITIONAL_LOCK = "h"
 REPLICATED_LOCK = "i"
 """The lock per key in MariaDB, which has a replica. Its workers get the faults of lock `b`'s workers."""
 ALL_LOCKS = (*LOCKS, CONTROLLER_LOCK, KEYED_LOCK, MYSQL_LOCK, ORDERED_LOCK, CONDITIONAL_LOCK, REPLICATED_LOCK)
-DRAWN_AS = {MYSQL_LOCK: "a", KEYED_LOCK: "b", CONDITIONAL_LOCK: "b", REPLICATED_LOCK: "b", CONTROLLER_LOCK: "c", ORDERED_LOCK: "c"}
+CHECKED_POSTGRES_LOCK, CHECKED_MYSQL_LOCK = CHECKED_LOCKS = ("j", "k")
+"""The locks per key with checked transactions. Their workers get the faults of lock `b`'s workers. Only `--locks` selects them, so the seeds of `--all` keep their load."""
+DRAWN_AS = {MYSQL_LOCK: "a", KEYED_LOCK: "b", CONDITIONAL_LOCK: "b", REPLICATED_LOCK: "b", CONTROLLER_LOCK: "c", ORDERED_LOCK: "c"} | dict.fromkeys(CHECKED_LOCKS, "b")
 """The drawn lock whose faults each other lock gets."""
 FOLLOWERS = {"a": MYSQL_LOCK, "b": CONDITIONAL_LOCK, "c": ORDERED_LOCK}
 """The lock that also gets the faults of a drawn lock's workers and boundary."""

@@ -10,7 +10,7 @@ from typing import Any
 from campaign.checker import check
 from campaign.defects import PROGRAM
 from campaign.history import Event
-from campaign.schedule import EXTRA_FAULTS, SLOW_FAULTS, schedule
+from campaign.schedule import ALL_LOCKS, CHECKED_LOCKS, EXTRA_FAULTS, SLOW_FAULTS, schedule
 
 
 def status(epoch: int, holder: str, state: str = "Active", verdict: str = "Enforced", transitions: int = 0) -> Event:
@@ -28,6 +28,10 @@ def accepted(*runs: list[object]) -> Event:
 
 def key_log(*entries: list[object]) -> Event:
     return {"what": "key-log", "life": 0, "entries": entries}
+
+
+def checked(what: str, **more: Any) -> Event:
+    return {"what": what, "lock": "j", "life": 0, **more}
 
 
 def took(server: int, epoch: int) -> Event:
@@ -341,6 +345,40 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(*sizes[:5]), [])
         self.assertEqual(self.found(*(size | {"pid": n} for n, size in enumerate(sizes))), [], "each is another process")
 
+    def test_a_former_owner_must_not_commit_after_a_checked_take(self) -> None:
+        rows = checked("checked-rows", entries=[[1, 1, 1], [1, None, 1], [0, 1, 2], [1, 2, 3]])
+        write = checked("checked-write", report=1, total=None, epoch=1)
+        green, red = (checked("status", verdict=verdict) for verdict in ("RiskAccepted", "Unproven"))
+        for what in ("checked-take", "checked-recovery"):
+            late, early = (checked(what, report=1, epoch=3, former_rows=count) for count in (1, 2))
+            self.assertEqual(self.found(green, early, write, rows), [], "the write was only recorded late")
+            self.assertEqual(self.found(green, late, write, red, rows), ["false-green"])
+            self.assertEqual(self.found(green, late, red, write, rows), ["stale-write"])
+            self.assertEqual(self.found(green, late | {"life": 1}, rows), [])
+            self.assertEqual(self.found(green, late | {"lock": "k"}, rows), [])
+
+    def test_checked_transactions_lose_no_update_and_no_write(self) -> None:
+        write = checked("checked-write", report=1, total=2, epoch=2)
+        self.assertEqual(self.found(write, checked("checked-rows", entries=[[1, 1, 1], [1, 2, 2], [0, 2, 3], [0, None, 3], [0, None, 3]])), [])
+        self.assertEqual(self.found(write, checked("checked-rows", entries=[[1, 2, 1], [1, 2, 2]])), ["update-lost"])
+        self.assertEqual(self.found(write, checked("checked-rows", entries=[[1, 1, 1]])), ["write-lost"])
+
+    def test_checked_takes_get_distinct_epochs_and_refuse_someone(self) -> None:
+        take = checked("checked-take", report=1, epoch=3, former_rows=0)
+        self.assertEqual(self.found(take, take | {"lock": "k"}), [])
+        self.assertEqual(self.found(take, take | {"life": 1}), ["epoch-repeated"])
+        run = [*[of("step", fault="steal")] * 100, checked("checked-rows", entries=[])]
+        self.assertEqual(self.found(*run, checked("checked-refused", is_former_owner=True)), [])
+        self.assertEqual(self.found(*run, checked("checked-refused", is_former_owner=False)), ["untried"])
+
+    def test_a_guard_without_triggers_is_never_enforced_and_serves_no_released_library(self) -> None:
+        green, take = checked("status", verdict="RiskAccepted"), checked("unchecked-take", routine="take_key", claim="x")
+        self.assertEqual(self.found(green), [])
+        self.assertEqual(self.found(green | {"verdict": "Enforced"}), ["false-green"])
+        self.assertEqual(self.found({"what": "boundary", "boundary": "mysql-k", "verdict": "Enforced", "reason": ""}), ["false-green"])
+        self.assertEqual(self.found(green, take), ["false-green"])
+        self.assertEqual(self.found(take), ["unchecked-take"])
+
     def test_a_burst_of_connections_is_no_growth_and_hides_none(self) -> None:
         def sizes(*connections: int) -> list[Event]:
             return [{"what": "operator", "pid": 1, "memory": 50, "connections": count} for count in connections]
@@ -361,6 +399,9 @@ class Schedule(unittest.TestCase):
         steps = list(schedule(7, 2000, has_extras=True))
         self.assertEqual({step.extra for step in steps}, {*EXTRA_FAULTS, *SLOW_FAULTS})
         self.assertEqual([replace(step, extra="") for step in steps], list(schedule(7, 2000)))
+
+    def test_the_locks_with_checked_transactions_change_no_schedule(self) -> None:
+        self.assertEqual(list(schedule(7, 200, True, ALL_LOCKS + CHECKED_LOCKS)), list(schedule(7, 200, True, ALL_LOCKS)))
 
     def test_chosen_faults_come_in_turn_for_the_chosen_locks(self) -> None:
         steps = [(step.fault, step.extra, step.lock) for step in schedule(7, 3, locks=["d"], faults=["steal", "restart-unseen"])]

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from campaign import conditional, ledger, ordered, web
+from campaign.checked import CheckedLock
 from campaign.controller import Controller
 from campaign.credentials import Credentials
 from campaign.database import Database, url
@@ -35,7 +36,20 @@ from campaign.plane import Plane
 from campaign.process import Process, Timeout, until
 from campaign.redis_server import RedisServer
 from campaign.replicated import ReplicatedLock
-from campaign.schedule import CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, LOCKS, MYSQL_LOCK, OPERATES, OPERATORS, ORDERED_LOCK, REPLICATED_LOCK, WORKERS
+from campaign.schedule import (
+    CHECKED_LOCKS,
+    CHECKED_MYSQL_LOCK,
+    CONDITIONAL_LOCK,
+    CONTROLLER_LOCK,
+    KEYED_LOCK,
+    LOCKS,
+    MYSQL_LOCK,
+    OPERATES,
+    OPERATORS,
+    ORDERED_LOCK,
+    REPLICATED_LOCK,
+    WORKERS,
+)
 from campaign.way import Way
 from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect, tables
 
@@ -85,7 +99,7 @@ class World:
         self.boundaries = {lock: BOUNDARIES[lock] for lock in self.all_locks if lock in BOUNDARIES}
         if self.release.is_oldest and "b" in self.boundaries:
             self.boundaries["b"] = ["pg-b"]
-        self.mysql = MariaDb(self.folder / "mariadb", logs) if MYSQL_LOCK in self.all_locks else None
+        self.mysql = MariaDb(self.folder / "mariadb", logs) if {MYSQL_LOCK, CHECKED_MYSQL_LOCK} & set(self.all_locks) else None
         self.locks = [lock for lock in self.boundaries if lock != CONTROLLER_LOCK]
         """The locks whose workers compete for one lock, and are not pods."""
         self.tools = ROOT / ".cache/tools/bin"
@@ -97,7 +111,12 @@ class World:
         self.controller = Controller(self)
         self.keyed = KeyedLock(self) if KEYED_LOCK in self.all_locks else None
         self.replicated = ReplicatedLock(self) if REPLICATED_LOCK in self.all_locks else None
-        self.keyed_locks = {name: lock for name, lock in ((KEYED_LOCK, self.keyed), (REPLICATED_LOCK, self.replicated)) if lock}
+        self.restorable_locks: dict[str, KeyedLock | CheckedLock] = {KEYED_LOCK: self.keyed} if self.keyed else {}
+        """The locks per key whose servers are restored from copies."""
+        self.restorable_locks.update({name: CheckedLock(self, name) for name in CHECKED_LOCKS if name in self.all_locks})
+        self.keyed_locks: dict[str, KeyedLock | CheckedLock | ReplicatedLock] = {**self.restorable_locks}
+        if self.replicated:
+            self.keyed_locks[REPLICATED_LOCK] = self.replicated
         self.web_tiers: list[web.WebTier] = []
 
     # --- Its beginning
@@ -393,8 +412,8 @@ class World:
             locks = list(self.boundaries if what == "restore-etcd" else self.locks)
             if self.defect != "restore-without-recover":
                 self.recover([*locks, *self.keyed_locks])
-            if self.keyed:
-                self.keyed.try_restored_claims()
+            for restorable in self.restorable_locks.values():
+                restorable.try_restored_claims()
             for lock in locks:
                 epoch: int = self.kube.call("GET", path_of("fencedlocks", lock))["status"]["epoch"]
                 until(f"the epoch of {lock} to be seen", partial(self.observer.has_seen, lock, epoch))
@@ -457,8 +476,9 @@ class World:
                 worker.kill()
         codes = {lock: code for lock, (code, _) in self._run_for(["recover", "--yes"], lossy).items()}
         self.history.add("requested-commands", forgot=sorted(missing), recovered=codes)
-        if self.keyed and codes.get(KEYED_LOCK) == 0:
-            self.keyed.try_restored_claims()
+        for lock, restorable in self.restorable_locks.items():
+            if codes.get(lock) == 0:
+                restorable.try_restored_claims()
         for one in keyed:
             one.start()
         self.replace_workers()
