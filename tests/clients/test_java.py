@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from libraries import Libraries
-from session import WORKER_OF, MySqlRun, Run, Session
+from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session
 
 pytestmark = pytest.mark.unreleased
 ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in ["jdbc-mariadb", "jdbc-mysql"]]
@@ -31,9 +31,22 @@ def run_case(access: str, run: Run, worker_port: Callable[[str], int]) -> Callab
     return run_on
 
 
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases"))
 @pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
 def test_jdbc(run_case: Callable[..., None], case: str) -> None:
+    run_case(case)
+
+
+@pytest.mark.parametrize("guard", ["checked"])
+@pytest.mark.parametrize(
+    ("access", "case"),
+    [
+        *(("jdbc", case) for case in cases("CheckedCases") if ".onMySql" not in case),
+        *(pytest.param(access, case, marks=pytest.mark.on_mysql) for access in ["jdbc-mariadb", "jdbc-mysql"] for case in cases("CheckedCases")),
+    ],
+)
+def test_without_triggers(run_case: Callable[..., None], case: str) -> None:
     run_case(case)
 
 
@@ -49,6 +62,7 @@ def test_the_warning(run_case: Callable[..., None], libraries: Libraries) -> Non
         run_case(WARNING, port)
 
 
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize("case", cases("JtaCases"))
 @pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
 def test_jta(run_case: Callable[..., None], worker_port: Callable[[str], int], case: str) -> None:
@@ -57,6 +71,7 @@ def test_jta(run_case: Callable[..., None], worker_port: Callable[[str], int], c
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("guard", EVERY_GUARD)
 @pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases", "LockCases"))
 @pytest.mark.parametrize("access", ["jdk8"])
 def test_java_8(run_case: Callable[..., None], case: str) -> None:

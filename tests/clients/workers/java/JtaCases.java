@@ -3,6 +3,7 @@ import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.Fences;
 import dev.fencedlock.JtaTransactions;
+import dev.fencedlock.StaleSnapshotException;
 import dev.fencedlock.spring.FencedLockAutoConfiguration;
 import io.agroal.api.AgroalDataSource;
 import io.agroal.api.configuration.supplier.AgroalDataSourceConfigurationSupplier;
@@ -33,6 +34,7 @@ public final class JtaCases extends Cases {
 
     private final TransactionManager manager = com.arjuna.ats.jta.TransactionManager.transactionManager();
     private final TransactionSynchronizationRegistry registry = new TransactionSynchronizationRegistryImple();
+    private int isolation = Connection.TRANSACTION_READ_COMMITTED;
 
     public void hibernatesFlushAtTheCommitIsChecked() throws Exception {
         for (boolean isXa : List.of(false, true)) {
@@ -110,6 +112,26 @@ public final class JtaCases extends Cases {
         assertRows();
     }
 
+    public void aSnapshotFromBeforeTheHoldLosesNoUpdate() throws Exception {
+        isolation = Connection.TRANSACTION_REPEATABLE_READ;
+        for (boolean isXa : List.of(false, true)) {
+            useJta(isXa);
+            manager.begin();
+            execute(dataSource, "select count(*) from items");
+            var late = hold(key);
+            var error = assertThrows(SQLException.class, () -> execute(dataSource, insert("old snapshot")));
+            assertEquals(true, isPostgres() ? error.getSQLState().equals("40001") : StaleSnapshotException.isCauseOf(error));
+            manager.rollback();
+
+            manager.begin();
+            execute(dataSource, "select count(*) from items");
+            execute(dataSource, insert("begun in the hold"));
+            manager.commit();
+            late.close();
+        }
+        assertEquals("2", execute(dataSource, "select count(*) from items where run = '" + key + "'"));
+    }
+
     public void aFailedReleaseFailsTheOpenTransaction() throws Exception {
         useJta(false);
         manager.begin();
@@ -165,10 +187,11 @@ public final class JtaCases extends Cases {
     }
 
     private AgroalDataSource agroal(boolean isXa) throws SQLException {
-        var xa = Map.of("postgresql", "org.postgresql.xa.PGXADataSource", "mariadb", "org.mariadb.jdbc.MariaDbDataSource", "mysql", "com.mysql.cj.jdbc.MysqlXADataSource");
+        var xa = Map.of("postgresql", "org.postgresql.xa.PGXADataSource", "mariadb", "org.mariadb.jdbc.MariaDbDataSource",
+            "mysql", "com.mysql.cj.jdbc.MysqlXADataSource");
         var configuration = new AgroalDataSourceConfigurationSupplier();
         var connections = configuration.connectionPoolConfiguration().maxSize(3).transactionIntegration(new NarayanaTransactionIntegration(manager, registry))
-            .connectionFactoryConfiguration().jdbcUrl(url).jdbcTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+            .connectionFactoryConfiguration().jdbcUrl(url).jdbcTransactionIsolation(isolation);
         if (isXa) {
             connections.connectionProviderClassName(xa.get(url.split(":")[1]));
         }

@@ -123,8 +123,9 @@ public final class Fence implements AutoCloseable {
     }
 
     /**
-     * Checks the open transaction of a driver that does not use a {@link FencedDataSource}, on PostgreSQL. Call it before the transaction's first
-     * statement, and again after a rollback to an earlier savepoint. Any thread may call it, also after the hold.
+     * Checks the open transaction of a driver that does not use a {@link FencedDataSource}. Call it before the transaction's first
+     * statement, and again after a rollback to an earlier savepoint. Any thread may call it, also after the hold. MySQL's triggers need
+     * {@link #check(SqlRunner, Task)} instead.
      *
      * @param sql runs one statement in that transaction
      * @throws LostOwnershipException if the guard refuses the transaction
@@ -134,8 +135,8 @@ public final class Fence implements AutoCloseable {
     }
 
     /**
-     * Like {@link #check(SqlRunner)} for the statements of {@code task}, and also on MySQL. The claim belongs to the session there, so it is removed
-     * when the task ends: flush inside the task, and commit after it.
+     * Like {@link #check(SqlRunner)} for the statements of {@code task}, with any guard. On MySQL the claim belongs to the session, so it is
+     * removed when the task ends: flush inside the task, and commit after it.
      *
      * @throws LostOwnershipException if the guard refuses the transaction, or a write of the task
      */

@@ -22,8 +22,10 @@ final class FencedConnection {
     private volatile boolean mayBeInTransaction = true;
     /** True if its transactions are known to end through this connection, and not through a transaction manager. */
     private volatile boolean isLocal;
-    /** The transaction manager's last transaction in which a statement had claims. */
+    /** The transaction manager's last transaction in which a statement was seen. */
     private OpenTransaction lastManaged;
+    /** True once the application has the driver's own object, through which it could commit. */
+    private volatile boolean isExposed;
 
     FencedConnection(Connection connection, ManagedClaims managed) {
         this.connection = connection;
@@ -61,11 +63,11 @@ final class FencedConnection {
     Object executeBatch(Scope own, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
         return inTurn(() -> {
             Scope scope = use(own, () -> sql.stream().anyMatch(SqlText::isWrite));
-            if (scope.claims.isEmpty() && session == null) {
+            if (session == null) {
                 return call.run();
             }
             try {
-                return session().execute(scope, !own.claims.isEmpty(), sql, statement, call);
+                return session.execute(scope, !own.claims.isEmpty(), sql, statement, call);
             } catch (SQLException error) {
                 throw classify(error);
             }
@@ -82,6 +84,7 @@ final class FencedConnection {
 
     /** The driver's own API, such as COPY, bypasses the proxies. */
     void claimForDriver() throws SQLException {
+        isExposed = true;
         Scope own = Fence.scope();
         if (!own.claims.isEmpty()) {
             turn.lock();
@@ -91,8 +94,8 @@ final class FencedConnection {
         }
         try {
             Scope scope = use(own, () -> true);
-            if (!scope.claims.isEmpty() || session != null) {
-                session().claimForDriver(scope);
+            if (session != null) {
+                session.claimForDriver(scope);
             }
         } finally {
             turn.unlock();
@@ -127,10 +130,12 @@ final class FencedConnection {
         return classified;
     }
 
-    /** Returns the thread's own claims, together with those that its transaction keeps. */
+    /** Returns the thread's own claims, together with those that its transaction keeps. If there are any, the session is ready. */
     private Scope use(Scope own, BooleanSupplier isWrite) throws SQLException {
         borrower = borrower.moveToThisThread(this);
-        OpenTransaction outer = own.isEmpty() ? managed.find() : managed.track();
+        // MySQL cannot tell whether an XA transaction has read anything, so statements outside any hold count too.
+        OpenTransaction outer = own.isEmpty() && isLocal ? managed.find() : managed.track();
+        boolean isSameTransaction = !isExposed && outer == lastManaged && (isLocal || outer != null);
         if (lastManaged != null && lastManaged != outer && !managed.isOpen(lastManaged)) {
             lastManaged = null;
             if (!isLocal) {
@@ -142,7 +147,13 @@ final class FencedConnection {
         }
         mayBeInTransaction = true;
         Scope scope = outer == null ? own : outer.use(own, isWrite);
-        return own.isEmpty() && !transaction.isUsed() || connection.getAutoCommit() ? scope : scope.plus(transaction.use(own, isWrite));
+        if ((!own.isEmpty() || transaction.isUsed()) && !connection.getAutoCommit()) {
+            scope = scope.plus(transaction.use(own, isWrite));
+        }
+        if (!scope.claims.isEmpty() || session != null) {
+            session().follow(isLocal ? null : outer, isSameTransaction);
+        }
+        return scope;
     }
 
     private Object begin(Transactions.Work<Object> call) throws SQLException {

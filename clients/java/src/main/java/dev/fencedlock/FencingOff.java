@@ -5,6 +5,7 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
+import java.util.Collections;
 
 /** Decides whether a hold may skip its fence. The statements are the same in every language's library. */
 final class FencingOff {
@@ -53,9 +54,24 @@ final class FencingOff {
             case POSTGRES:
                 return ask(connection, POSTGRES, name);
             case MYSQL:
-                return isUnguardedOrOpened(connection, name) || ask(connection, MYSQL_TRIGGERS, name);
+                return !checksTransactions(connection, name) && (isUnguardedOrOpened(connection, name) || ask(connection, MYSQL_TRIGGERS, name));
             default:
                 return true;
+        }
+    }
+
+    /** Such a guard may have no triggers. If it enforces, it refuses a claim with the epoch 0, and does not count that. */
+    private static boolean checksTransactions(Connection connection, String name) throws SQLException {
+        try {
+            Transactions.run(connection, () -> MySql.tryEnter(connection, Collections.singleton(name + "=0@0-0000000000000000-checked")));
+            return false;
+        } catch (SQLException error) {
+            if (!LostOwnershipException.isCauseOf(error)) {
+                throw error;
+            }
+            return true;
+        } finally {
+            Transactions.execute(connection, MySql.setClaim(Collections.emptySet()));
         }
     }
 

@@ -19,8 +19,8 @@ final class ForeignTransaction {
     }
 
     void check() throws SQLException {
-        if (server == Server.MYSQL) {
-            throw new SQLFeatureNotSupportedException("on MySQL the claim would stay on the connection: pass the transaction's work to check(sql, task)");
+        if (server == Server.MYSQL && !scope.claims.stream().allMatch(Claims::isChecked)) {
+            throw new SQLFeatureNotSupportedException("on MySQL this claim would stay on the connection: pass the transaction's work to check(sql, task)");
         }
         check(() -> null);
     }
@@ -31,13 +31,18 @@ final class ForeignTransaction {
         }
         requireTransaction();
         sql.run(server == Server.MYSQL ? MySql.addClaim(scope.claims) : Postgres.addClaim(scope.claims));
+        boolean hasEntered = false;
         T result;
         try {
             scope.markChecked();
+            if (scope.hasCheckedClaim()) {
+                sql.run(server == Server.MYSQL ? MySql.ENTER_ADDED : Postgres.ENTER_ADDED);
+            }
+            hasEntered = true;
             result = task.run();
         } catch (Exception | Error error) {
             LostOwnershipException refusal = LostOwnershipException.find(error);
-            cleanUpAfter(refusal == null ? error : refusal, refusal != null);
+            cleanUpAfter(refusal == null ? error : refusal, refusal != null || !hasEntered);
             if (refusal != null) {
                 throw refusal;
             }

@@ -35,7 +35,17 @@ final class Guard {
 
     /** Empty if the ticket is outdated. */
     Optional<Hold> takeKey(Fence.Target target, String ticket) throws SQLException {
-        return tryTake(target, connection -> call(connection, Postgres.TAKE_KEY, target.name, ticket, target.key));
+        return tryTake(target, connection -> {
+            try {
+                return call(connection, Postgres.TAKE_CHECKED, target.name, ticket, target.key);
+            } catch (SQLException error) {
+                if (!isMissing(error)) {
+                    throw error;
+                }
+                // A guard from before checked transactions.
+                return call(connection, Postgres.TAKE_KEY, target.name, ticket, target.key);
+            }
+        });
     }
 
     /** Empty if the floor or the token is outdated. */
@@ -47,6 +57,9 @@ final class Guard {
         try {
             return run(target.name, connection -> {
                 String claim = take.on(connection);
+                if (Claims.isChecked(claim)) {
+                    CheckingDatabases.add(connection);
+                }
                 return Optional.of(new Hold(target, claim, Server.of(connection), () -> query(Postgres.EXTEND_KEY, target.name, claim)));
             });
         } catch (SQLException error) {

@@ -27,7 +27,8 @@ public class LostOwnershipException extends SQLNonTransientException {
     /** The refusal behind the error of any driver, or null. R2DBC's and Vert.x's errors have the method {@code getSqlState}. */
     static LostOwnershipException find(Throwable error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
-            SQLException classified = classify(cause instanceof SQLException ? (SQLException) cause : new SQLException(cause.getMessage(), sqlState(cause), cause));
+            SQLException jdbc = cause instanceof SQLException ? (SQLException) cause : new SQLException(cause.getMessage(), sqlState(cause), cause);
+            SQLException classified = classify(jdbc);
             if (classified instanceof LostOwnershipException) {
                 return (LostOwnershipException) classified;
             }

@@ -3,6 +3,7 @@ package dev.fencedlock;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
+import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
@@ -15,11 +16,15 @@ import java.util.regex.Pattern;
 final class MySql {
     /** A user without privileges on a missing procedure gets 1370. */
     static final List<Integer> NO_GUARD = Arrays.asList(1049, 1305, 1370);
+    /** Follows {@link #addClaim}. */
+    static final String ENTER_ADDED = "call fencedlock.enter(@fencedlock_claim)";
 
     /** MySQL's answer to {@link #setFreshClaim} inside a transaction. */
     static final int IN_TRANSACTION = 1766;
 
     private static final int ROW_CHANGED = 1020;
+    private static final int NO_ACCESS_TO_SCHEMA = 1044;
+    private static final int NOT_OWNER = 30002;
     private static final Pattern FENCES = Pattern.compile("'(key_)?fences'");
 
     private MySql() {}
@@ -31,6 +36,8 @@ final class MySql {
                 return "call fencedlock.ticket(?)";
             case Postgres.TAKE_KEY:
                 return "call fencedlock.take_key(?, ?, ?)";
+            case Postgres.TAKE_CHECKED:
+                return "call fencedlock.take_checked(?, ?, ?)";
             case Postgres.EXTEND_KEY:
                 return "call fencedlock.extend_key(?, ?)";
             default:
@@ -40,6 +47,28 @@ final class MySql {
 
     static String setClaim(Set<String> claims) {
         return "set @fencedlock_claim = " + literal(claims);
+    }
+
+    static String enter(Set<String> claims) {
+        return "call fencedlock.enter(" + literal(claims) + ")";
+    }
+
+    /** Calls {@code enter}, which sets the session's claim. Returns false if this user has no such routine. */
+    static boolean tryEnter(Connection connection, Set<String> claims) throws SQLException {
+        try {
+            Transactions.execute(connection, enter(claims));
+            return true;
+        } catch (SQLException error) {
+            if (!NO_GUARD.contains(error.getErrorCode()) && error.getErrorCode() != NO_ACCESS_TO_SCHEMA) {
+                throw error;
+            }
+            return false;
+        }
+    }
+
+    /** The refusal that a trigger raises in this case. {@code enter} starts no snapshot, so it cannot tell. */
+    static SQLException staleSnapshot() {
+        return new SQLException("transaction refused: its snapshot is older than the hold, or may be", Postgres.NOT_OWNER, NOT_OWNER);
     }
 
     /** Keeps the claims that the session already has. */
@@ -52,13 +81,19 @@ final class MySql {
         return "set @fencedlock_claim = nullif(left(cast(@fencedlock_claim as binary), length(@fencedlock_claim) - " + (bytes(claims).length + 1) + "), '')";
     }
 
-    /** Asks the server, because a driver reports autocommit mode in an XA transaction and after a BEGIN in SQL text. */
-    static boolean isInTransaction(Connection connection) throws SQLException {
+    /**
+     * Asks the server, because a driver reports autocommit mode in an XA transaction and after a BEGIN in SQL text. Outside a transaction, it also marks
+     * the claims as fresh, as {@link #setFreshClaim} does.
+     */
+    static boolean isInTransaction(Connection connection, Set<String> claims) throws SQLException {
         DatabaseMetaData server = connection.getMetaData();
         boolean isMariaDb = (server.getDatabaseProductName() + server.getDatabaseProductVersion()).contains("MariaDB");
+        String sql = isMariaDb
+            ? "select @@in_transaction, @fencedlock_fresh_claim := if(@@in_transaction, @fencedlock_fresh_claim, " + literal(claims) + ")"
+            : "set @fencedlock_fresh_claim = " + literal(claims) + ", session_track_gtids = @@session.session_track_gtids";
         try (Statement statement = connection.createStatement()) {
-            return statement.execute(isMariaDb ? "select @@in_transaction" : "set session_track_gtids = @@session.session_track_gtids")
-                && statement.getResultSet().next() && statement.getResultSet().getBoolean(1);
+            ResultSet row = statement.execute(sql) ? statement.getResultSet() : null;
+            return row != null && row.next() && row.getBoolean(1);
         } catch (SQLException error) {
             if (error.getErrorCode() != IN_TRANSACTION) {
                 throw error;

@@ -2,6 +2,7 @@ package dev.fencedlock;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.SQLNonTransientException;
 import java.sql.Statement;
 import java.util.Collections;
 import java.util.LinkedHashSet;
@@ -15,37 +16,54 @@ import java.util.function.BooleanSupplier;
  */
 final class MySqlSession implements Session {
     private final Connection connection;
+    private final MySqlEntry entry;
     private volatile boolean mayHaveClaim;
+    /** Null until a checked claim needs it. */
+    private Boolean hasEnter;
     /** These two describe the open transaction. */
     private Set<String> markedClaims = Collections.emptySet();
     private volatile LostOwnershipException refusal;
 
     MySqlSession(Connection connection) {
         this.connection = connection;
+        entry = new MySqlEntry(connection);
+    }
+
+    @Override
+    public void follow(OpenTransaction managed, boolean isSameTransaction) {
+        entry.follow(managed, isSameTransaction);
     }
 
     @Override
     public Object execute(Scope scope, boolean isInFence, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
-        claimForDriver(scope);
-        return call.run();
+        return setClaimUnlessChecked(scope) ? call.run() : entry.execute(scope, sql, statement, call);
     }
 
     @Override
     public void claimForDriver(Scope scope) throws SQLException {
-        throwIfAborted();
-        setClaim(scope.claims);
-        scope.markChecked();
+        if (!setClaimUnlessChecked(scope) && !entry.enterTransaction(scope)) {
+            throw new SQLNonTransientException("the unwrapped driver would write without the claim: call setAutoCommit(false) first");
+        }
+    }
+
+    @Override
+    public void prepareCommit(Set<String> claims) throws SQLException {
+        if (entry.hasFailed()) {
+            executeOrAbort("rollback");
+        }
     }
 
     @Override
     public void confirmCommit() throws SQLException {
         throwIfAborted();
+        entry.throwIfFailed();
     }
 
     @Override
     public Object rollbackToSavepoint(Transactions.Work<Object> call) throws SQLException {
         // The savepoint ended with the refusal.
         throwIfAborted();
+        entry.forget();
         return call.run();
     }
 
@@ -53,6 +71,7 @@ final class MySqlSession implements Session {
     public void endTransaction() {
         markedClaims = Collections.emptySet();
         refusal = null;
+        entry.endTransaction();
     }
 
     /** Rolls back at once, so that nothing can commit the transaction's earlier writes. */
@@ -82,6 +101,25 @@ final class MySqlSession implements Session {
     public void removeClaim() throws SQLException {
         executeOrAbort(MySql.setClaim(Collections.emptySet()));
         mayHaveClaim = false;
+    }
+
+    /** Returns false if the claims must go to {@code enter} instead. */
+    private boolean setClaimUnlessChecked(Scope scope) throws SQLException {
+        throwIfAborted();
+        boolean isChecked = scope.hasCheckedClaim();
+        if (isChecked && hasEnter == null) {
+            hasEnter = CheckingDatabases.contains(connection, () -> MySql.tryEnter(connection, Collections.emptySet()));
+        }
+        if (isChecked && hasEnter) {
+            mayHaveClaim = true;
+            return false;
+        }
+        entry.forget();
+        setClaim(scope.claims);
+        if (!isChecked) {
+            scope.markChecked();
+        }
+        return true;
     }
 
     /** Repeated for each statement, because the driver may have reconnected. */

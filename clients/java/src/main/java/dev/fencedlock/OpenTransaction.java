@@ -27,6 +27,8 @@ final class OpenTransaction {
     private final Map<String, Kept> claims = new LinkedHashMap<>();
     private final Set<Hold> usedHolds = new HashSet<>();
     private boolean isMixed;
+    /** Null before its first statement. */
+    private Set<String> firstClaims;
 
     /** The transaction begins inside these fences, so all its statements carry their claims. */
     synchronized void begin(Scope scope) {
@@ -53,8 +55,8 @@ final class OpenTransaction {
             && isWrite.getAsBoolean();
         Scope scope = new Scope(own.context, new LinkedHashSet<>(own.claims), new LinkedHashSet<>(own.holds));
         claims.forEach((claim, kept) -> {
-            // A thread that goes on to another hold has finished the work of its earlier one.
-            boolean isFinished = own.context != null && own.context == kept.context;
+            // A thread that goes on to another hold has finished the work of its earlier one. A checked claim must still keep its key locked.
+            boolean isFinished = own.context != null && own.context == kept.context && !(kept.wasSent && Claims.isChecked(claim));
             if (own.claims.contains(claim) || kept.beganTransaction || !isFinished && (kept.wasSent || addsUnsent)) {
                 kept.wasSent = true;
                 scope.claims.add(claim);
@@ -64,7 +66,15 @@ final class OpenTransaction {
             }
         });
         isMixed |= !earlier.isEmpty() && !earlier.equals(scope.claims);
+        if (firstClaims == null) {
+            firstClaims = scope.claims;
+        }
         return scope;
+    }
+
+    /** True if its first statement had this claim, so that its snapshot cannot be older than the take. */
+    synchronized boolean startedUnder(String claim) {
+        return firstClaims != null && firstClaims.contains(claim);
     }
 
     /** The claims of its statements if those had different ones, so that the server may have only some of them. Otherwise none. */
@@ -88,6 +98,7 @@ final class OpenTransaction {
         claims.values().forEach(this::forget);
         claims.clear();
         isMixed = false;
+        firstClaims = null;
     }
 
     private void keep(Scope scope, boolean beganTransaction) {

@@ -13,9 +13,15 @@ final class Postgres {
     static final String READ_COMMITTED = "set transaction isolation level read committed";
     static final String TICKET = "select fencedlock.ticket(?)";
     static final String TAKE_KEY = "select fencedlock.take_key(?, ?::bigint, ?)";
+    static final String TAKE_CHECKED = "select fencedlock.take_checked(?, ?::bigint, ?)";
     static final String EXTEND_KEY = "select fencedlock.extend_key(?, ?)";
     static final String FLOOR = "select fencedlock.floor(?)";
     static final String TAKE = "select fencedlock.take(?, ?::bigint, ?::bigint, ?)";
+    /** Follows {@link #addClaim}. */
+    static final String ENTER_ADDED = "select fencedlock.enter(pg_catalog.current_setting('fencedlock.claim'))";
+    /** It needs no privilege, and cannot fail the transaction. */
+    static final String HAS_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace "
+        + "where n.nspname = 'fencedlock' and p.proname = 'enter'";
 
     static final String NOT_OWNER = "FL002";
     static final String FENCE_MOVED = "FL004";
@@ -27,6 +33,8 @@ final class Postgres {
         + "((commit|abort|rollback)(\\s+(work|transaction))?\\s*(;|$)|(commit|abort|rollback)\\b[^;]*;\\s*\\S)");
     private static final Pattern MAINTENANCE =
         Pattern.compile("(?i)" + BLANK + "(vacuum|reindex|(create|drop)\\s+(unique\\s+)?index)\\b[^;]*;?\\s*");
+    private static final Pattern NO_QUERY = Pattern.compile("(?i)\\s*+(set|show|lock|commit|end|rollback|abort)\\b[^;]*+[\\s;]*+");
+    private static final Pattern MAY_END = Pattern.compile("(?i)(^|;)\\s*+(commit|end|rollback|abort|prepare\\s+transaction)\\b");
     private static final Pattern SPECIAL = Pattern.compile("[^A-Za-z0-9_./=@-]");
 
     private Postgres() {}
@@ -34,6 +42,20 @@ final class Postgres {
     /** Unlike set_config, SET LOCAL takes no snapshot, so SET TRANSACTION and LOCK may follow it. It accepts no parameters. */
     static String setClaim(Set<String> claims) {
         return "set local fencedlock.claim = " + literal(claims);
+    }
+
+    static String enter(Set<String> claims) {
+        return "select fencedlock.enter(" + literal(claims) + ")";
+    }
+
+    /** False for one statement that writes no rows and takes no snapshot. {@link #enter} takes one, after which SET TRANSACTION would fail. */
+    static boolean needsEntry(String code) {
+        return !NO_QUERY.matcher(code).matches();
+    }
+
+    /** True if the text may release the locks of {@link #enter}. */
+    static boolean mayEndEntry(String code) {
+        return MAY_END.matcher(code).find();
     }
 
     /** Keeps the claims that the transaction already has. */

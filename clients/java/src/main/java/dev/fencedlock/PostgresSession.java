@@ -4,15 +4,27 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.Statement;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 
-/** Sets the claim for the transaction. In autocommit mode a statement gets one, because a claim on the session would reach the next borrower. */
+/** Sets or checks the claim for the transaction. In autocommit mode a statement gets one, because a claim on the session would reach the next borrower. */
 final class PostgresSession implements Session {
     private final Connection connection;
+    /** The claims whose keys the open transaction has locked. */
+    private Set<String> entered = Collections.emptySet();
+    /** Null until a checked claim needs it. */
+    private Boolean hasEnter;
 
     PostgresSession(Connection connection) {
         this.connection = connection;
+    }
+
+    @Override
+    public void follow(OpenTransaction managed, boolean isSameTransaction) {
+        if (!isSameTransaction) {
+            endTransaction();
+        }
     }
 
     @Override
@@ -21,6 +33,14 @@ final class PostgresSession implements Session {
             return call.run();
         }
         boolean isAutoCommit = connection.getAutoCommit();
+        if (scope.hasCheckedClaim()) {
+            // A batch must not end its transaction in the middle either.
+            String text = String.join("\n;", sql);
+            if ((isInFence || isAutoCommit || !SqlText.endsTransaction(text)) && !Postgres.needsClaim(text)) {
+                return call.run();
+            }
+            return executeChecked(scope, SqlText.code(text), statement, call);
+        }
         // After its holds, SQL text may end the transaction.
         if ((isInFence || isAutoCommit) && !needsClaim(sql)) {
             return call.run();
@@ -41,8 +61,23 @@ final class PostgresSession implements Session {
         if (connection.getAutoCommit()) {
             throw new SQLNonTransientException("the unwrapped driver would write without the claim: call setAutoCommit(false) first");
         }
-        setClaim(scope.claims);
-        scope.markChecked();
+        if (scope.hasCheckedClaim()) {
+            enter(scope);
+        } else {
+            setClaim(scope.claims);
+            scope.markChecked();
+        }
+    }
+
+    @Override
+    public Object rollbackToSavepoint(Transactions.Work<Object> call) throws SQLException {
+        endTransaction();
+        return call.run();
+    }
+
+    @Override
+    public void endTransaction() {
+        entered = Collections.emptySet();
     }
 
     /** Deferred triggers run during the commit. */
@@ -50,6 +85,52 @@ final class PostgresSession implements Session {
     public void prepareCommit(Set<String> claims) throws SQLException {
         if (!claims.isEmpty()) {
             setClaim(claims);
+        }
+    }
+
+    private Object executeChecked(Scope scope, String code, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        boolean isAutoCommit = connection.getAutoCommit();
+        Transactions.Work<Object> checked = () -> {
+            if (Postgres.needsEntry(code)) {
+                enter(scope);
+            } else if (!entered.equals(scope.claims)) {
+                setClaim(scope.claims);
+            }
+            return call.run();
+        };
+        boolean staysEntered = false;
+        try {
+            Object result = isAutoCommit ? Transactions.around(connection, statement, checked) : checked.run();
+            staysEntered = !isAutoCommit && !Postgres.mayEndEntry(code);
+            return result;
+        } finally {
+            if (!staysEntered) {
+                endTransaction();
+            }
+        }
+    }
+
+    private void enter(Scope scope) throws SQLException {
+        if (entered.equals(scope.claims)) {
+            return;
+        }
+        unlessFailed(() -> {
+            if (hasEnter == null) {
+                hasEnter = CheckingDatabases.contains(connection, this::findEnter);
+            }
+            if (hasEnter) {
+                // A refusal is a check too.
+                scope.markChecked();
+            }
+            Transactions.execute(connection, hasEnter ? Postgres.enter(scope.claims) : Postgres.setClaim(scope.claims));
+            entered = scope.claims;
+            return null;
+        });
+    }
+
+    private boolean findEnter() throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            return statement.executeQuery(Postgres.HAS_ENTER).next();
         }
     }
 
@@ -63,8 +144,15 @@ final class PostgresSession implements Session {
 
     /** Repeated for each statement, because a rollback to a savepoint can undo it. */
     private void setClaim(Set<String> claims) throws SQLException {
-        try {
+        unlessFailed(() -> {
             Transactions.execute(connection, Postgres.setClaim(claims));
+            return null;
+        });
+    }
+
+    private static void unlessFailed(Transactions.Work<?> work) throws SQLException {
+        try {
+            work.run();
         } catch (SQLException error) {
             // A failed transaction accepts only a rollback.
             if (!Postgres.FAILED_TRANSACTION.equals(error.getSQLState())) {

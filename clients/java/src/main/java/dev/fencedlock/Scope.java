@@ -24,6 +24,11 @@ final class Scope {
         return claims.isEmpty() && holds.isEmpty();
     }
 
+    /** True if each transaction must begin with {@code fencedlock.enter}. */
+    boolean hasCheckedClaim() {
+        return claims.stream().anyMatch(Claims::isChecked);
+    }
+
     /** The claims and holds of both, in the context of the other one. */
     Scope plus(Scope other) {
         if (other.claims.containsAll(claims) && other.holds.containsAll(holds)) {

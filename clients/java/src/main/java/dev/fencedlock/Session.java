@@ -19,6 +19,14 @@ interface Session {
         return call.run();
     }
 
+    /**
+     * Called before each statement.
+     *
+     * @param managed the transaction manager's transaction that the connection may belong to, or null
+     * @param isSameTransaction false if the last statement's transaction may have ended unseen
+     */
+    default void follow(OpenTransaction managed, boolean isSameTransaction) {}
+
     /** Sets the claims for statements that bypass the proxies. */
     default void claimForDriver(Scope scope) throws SQLException {}
 

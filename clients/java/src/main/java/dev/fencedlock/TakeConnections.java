@@ -3,6 +3,7 @@ package dev.fencedlock;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
+import java.util.Collections;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
 import javax.sql.DataSource;
@@ -81,7 +82,8 @@ final class TakeConnections {
     private <T> T runInOtherPool(Use<T> use) throws SQLException {
         boolean isManaged = application.managed.key() != null;
         if (isManaged || BorrowedConnections.ofThisThread().any()) {
-            Log.warnOnce("a hold inside a transaction takes a second connection from the application's DataSource. If that is a pool, it can deadlock: " + REMEDY);
+            Log.warnOnce("a hold inside a transaction takes a second connection from the application's DataSource. "
+                + "If that is a pool, it can deadlock: " + REMEDY);
         }
         return runOn(application.pool().getConnection(), connection -> {
             if (isManaged && Server.of(connection) != Server.OTHER) {
@@ -95,7 +97,7 @@ final class TakeConnections {
     private static void rejectEnlisted(Connection connection) throws SQLException {
         boolean isEnlisted;
         try {
-            isEnlisted = Server.of(connection) == Server.MYSQL && MySql.isInTransaction(connection);
+            isEnlisted = Server.of(connection) == Server.MYSQL && MySql.isInTransaction(connection, Collections.emptySet());
             if (!isEnlisted && !connection.getAutoCommit()) {
                 connection.commit();
             }

@@ -1,0 +1,150 @@
+package dev.fencedlock;
+
+import dev.fencedlock.MySqlText.Effect;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.SQLNonTransientException;
+import java.sql.Statement;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+
+/** Keeps each statement under a checked claim in a transaction that has called {@code fencedlock.enter}, on one borrowed connection. */
+final class MySqlEntry {
+    private final Connection connection;
+    /** Null unless the connection may belong to a transaction manager's transaction. */
+    private OpenTransaction managed;
+    /** The claims whose keys the open transaction has locked. */
+    private Set<String> entered = Collections.emptySet();
+    /** The claims that are known to be no younger than its snapshot. */
+    private Set<String> fresh = Collections.emptySet();
+    /** The error of its last call of {@code enter}, which has not ended it. */
+    private SQLException failure;
+
+    MySqlEntry(Connection connection) {
+        this.connection = connection;
+    }
+
+    void follow(OpenTransaction current, boolean isSameTransaction) {
+        managed = current;
+        if (!isSameTransaction) {
+            forget();
+        }
+    }
+
+    Object execute(Scope scope, List<String> sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        Effect effect = effectOf(String.join("\n;", sql));
+        if (effect == Effect.ESCAPES) {
+            throw new SQLNonTransientException("MySQL would end the transaction that checks the claim: run DDL, TRUNCATE and LOCK TABLES outside the hold, "
+                + "and use the driver's transaction API instead of BEGIN, or of COMMIT in the middle of SQL text");
+        }
+        if (effect == Effect.COMMITS) {
+            throwIfFailed();
+        }
+        boolean staysEntered = false;
+        try {
+            boolean needsEntry = effect == Effect.NONE || effect == Effect.MAY_END;
+            if (needsEntry && !enterTransaction(scope)) {
+                return executeAlone(scope, statement, call);
+            }
+            Object result = call.run();
+            // After an error, such as a deadlock, the server may have rolled back.
+            staysEntered = effect == Effect.NONE;
+            return result;
+        } finally {
+            if (!staysEntered) {
+                forget();
+            }
+        }
+    }
+
+    /** Returns false if the next statement would commit by itself. */
+    boolean enterTransaction(Scope scope) throws SQLException {
+        if (entered.equals(scope.claims)) {
+            return true;
+        }
+        boolean isAutoCommit = connection.getAutoCommit();
+        if (isAutoCommit || !fresh.containsAll(scope.claims)) {
+            if (MySql.isInTransaction(connection, scope.claims)) {
+                if (isAutoCommit && managed == null) {
+                    throw new SQLNonTransientException("this transaction was begun with SQL text or by JTA, so the claim cannot follow it: "
+                        + "use the driver's transaction API, or pass JtaTransactions.of(registry) to the FencedDataSource");
+                }
+                rejectOlderSnapshot(scope);
+            } else if (isAutoCommit) {
+                return false;
+            }
+            fresh = scope.claims;
+        }
+        enter(scope);
+        return true;
+    }
+
+    /** The next statement enters again. */
+    void forget() {
+        entered = Collections.emptySet();
+    }
+
+    void endTransaction() {
+        forget();
+        fresh = Collections.emptySet();
+        failure = null;
+    }
+
+    boolean hasFailed() {
+        return failure != null;
+    }
+
+    void throwIfFailed() throws SQLException {
+        if (failure != null) {
+            throw new SQLException("this transaction cannot commit, because its check failed: " + failure.getMessage(),
+                failure.getSQLState(), failure.getErrorCode(), failure);
+        }
+    }
+
+    private Object executeAlone(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {
+        // Connector/J streams rows with this value, and could not commit before the last one.
+        if (statement != null && statement.getFetchSize() < 0) {
+            throw new SQLNonTransientException("a streamed result needs a transaction in this hold: call setAutoCommit(false) first");
+        }
+        try {
+            return Transactions.around(connection, statement, () -> {
+                enter(scope);
+                return call.run();
+            });
+        } finally {
+            endTransaction();
+        }
+    }
+
+    private void enter(Scope scope) throws SQLException {
+        scope.markChecked();
+        try {
+            Transactions.execute(connection, MySql.enter(scope.claims));
+        } catch (SQLException error) {
+            failure = error;
+            throw error;
+        }
+        failure = null;
+        entered = scope.claims;
+    }
+
+    private void rejectOlderSnapshot(Scope scope) throws SQLException {
+        boolean hasLaterClaim = scope.claims.stream()
+            .anyMatch(claim -> Claims.isChecked(claim) && !fresh.contains(claim) && (managed == null || !managed.startedUnder(claim)));
+        if (hasLaterClaim && connection.getTransactionIsolation() >= Connection.TRANSACTION_REPEATABLE_READ) {
+            scope.markChecked();
+            throw MySql.staleSnapshot();
+        }
+    }
+
+    private Effect effectOf(String sql) throws SQLException {
+        if (!MySqlText.hasEscapedQuote(sql)) {
+            return MySqlText.effectOf(sql, "");
+        }
+        try (Statement statement = connection.createStatement(); ResultSet row = statement.executeQuery("select @@session.sql_mode")) {
+            return MySqlText.effectOf(sql, row.next() ? row.getString(1) : "");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import dev.fencedlock.Fence;
+import dev.fencedlock.FencedDataSource;
+import dev.fencedlock.NothingCheckedException;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Savepoint;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import javax.sql.DataSource;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+
+/** JDBC's ways to end a transaction's check, on a guard without triggers. A takeover here would wait if the transaction still held its key. */
+public final class CheckedCases extends Cases {
+    public void aTransactionIsCheckedOnce() throws Exception {
+        List<String> calls = new ArrayList<>();
+        hold(key);
+        Connection connection = begin(new FencedDataSource(JdbcCases.recording(DataSource.class, unpooled(), calls)));
+        execute(connection, insert("first"));
+        calls.clear();
+        execute(connection, insert("second"));
+        assertEquals(1, Collections.frequency(calls, "createStatement"));
+    }
+
+    public void aRollbackToASavepointEntersAgain() throws Exception {
+        hold(key);
+        Connection connection = begin(dataSource);
+        connection.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+        Savepoint early = connection.setSavepoint();
+        execute(connection, insert("undone"));
+        connection.rollback(early);
+        takeOver(key);
+        assertLost(() -> execute(connection, insert("stale")));
+    }
+
+    public void aCommitThroughTheUnwrappedDriverEntersAgain() throws Exception {
+        Connection connection = begin(dataSource);
+        String driver = isPostgres() ? "org.postgresql.jdbc.PgConnection"
+            : url.contains("mariadb") ? "org.mariadb.jdbc.Connection" : "com.mysql.cj.jdbc.JdbcConnection";
+        Connection unwrapped = connection.unwrap(Class.forName(driver).asSubclass(Connection.class));
+        hold(key);
+        assertCheckedAfter(connection, unwrapped::commit);
+    }
+
+    /** As with a JTA transaction manager that the library was not given. */
+    public void aCommitBelowThePoolEntersAgain() throws Exception {
+        Connection below = begin(unpooled());
+        Connection connection = new FencedDataSource(new SingleConnectionDataSource(below, false)).getConnection();
+        hold(key);
+        assertCheckedAfter(connection, below::commit);
+    }
+
+    public void aBatchCannotEndItsTransactionInTheMiddle() throws Exception {
+        hold(key);
+        Statement statement = begin(dataSource).createStatement();
+        statement.addBatch("commit and chain");
+        statement.addBatch(insert("unchecked"));
+        assertContains("transaction API", assertThrows(SQLException.class, statement::executeBatch));
+    }
+
+    public void aReadOnlyConnectionWorks() throws Exception {
+        hold(key);
+        Connection connection = closeLater(dataSource.getConnection());
+        connection.setReadOnly(true);
+        assertEquals("1", execute(connection, "select 1"));
+        connection.setAutoCommit(false);
+        assertEquals("1", execute(connection, "select 1"));
+        connection.commit();
+    }
+
+    public void aDatabaseWithoutTheRoutineWorksAndIsNotChecked() throws Exception {
+        fences = fences.requireCheck();
+        String other = isPostgres() ? url.replaceFirst("/\\w+\\?", "/postgres?") : url.replace("shop", "stranger");
+        Fence fence = hold(key);
+        takeOver(key);
+        assertEquals("1", execute(new FencedDataSource(new DriverManagerDataSource(other)), "select 1"));
+        assertThrows(NothingCheckedException.class, fence::close);
+    }
+
+    public void onMySqlWhatWouldEscapeTheCheckIsRejected() throws Exception {
+        Connection connection = closeLater(new FencedDataSource(unpooled()).getConnection());
+        Fence fence = hold(key);
+        String[] escapes = {
+            "start transaction", "/*!50000 truncate unguarded */", "# tag\nset @a = 1, @@session.autocommit = 1", "set autocommit=0", "xa start 'x'",
+            "set statement max_statement_time = 1 for drop table missing", "if 1 then commit; end if", "select 1 --1; commit",
+        };
+        for (String sql : escapes) {
+            assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, sql)));
+        }
+        execute(connection, "set @autocommit = @@autocommit -- ; commit");
+        execute(connection, "set sql_mode = 'NO_BACKSLASH_ESCAPES'");
+        assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, "select 'a\\'; commit; select 'b'")));
+        if (url.startsWith("jdbc:mysql")) {
+            Statement streaming = connection.createStatement();
+            streaming.setFetchSize(Integer.MIN_VALUE);
+            assertContains("setAutoCommit(false)", assertThrows(SQLException.class, () -> streaming.executeQuery("select 1")));
+        }
+        fence.close();
+
+        execute(connection, "start transaction");
+        execute(connection, insert("uncommitted"));
+        hold(key);
+        assertContains("begun with SQL text", assertThrows(SQLException.class, () -> execute(connection, insert("held"))));
+        assertRows();
+    }
+
+    public void onMySqlAProcedureThatCommitsEntersAgain() throws Exception {
+        execute(dataSource, "create procedure commit_" + key + "() commit");
+        hold(key);
+        Connection connection = begin(dataSource);
+        assertCheckedAfter(connection, () -> execute(connection, "call commit_" + key + "()"));
+    }
+
+    private void assertCheckedAfter(Connection connection, Step commit) throws Exception {
+        execute(connection, insert("held"));
+        commit.run();
+        takeOver(key);
+        assertLost(() -> execute(connection, insert("stale")));
+    }
+}
