@@ -179,6 +179,10 @@ fn shared() -> Value {
     )
 }
 
+fn checked() -> Value {
+    edited(managed(), [("/postgres/tables", ABSENT), ("/postgres/transactions", json!({}))])
+}
+
 fn conditional() -> Value {
     json!({
         "lockRef": {"name": "report-writer"},

@@ -93,6 +93,7 @@ pub fn declarations() -> Vec<Declaration> {
     connection_tls_rules(&mut table);
     postgres_rules(&mut table);
     shared_table_rules(&mut table);
+    checked_transaction_rules(&mut table);
     kubernetes_rules(&mut table);
     service_account_rules(&mut table);
     redis_rules(&mut table);
@@ -413,6 +414,38 @@ fn shared_table_rules(table: &mut Table) {
     table.refuses(covers, pod_identity, [("/riskAcceptance", acceptance(&["UnclaimedWritesPass"]))]);
 }
 
+fn checked_transaction_rules(table: &mut Table) {
+    let in_mysql: fn() -> Value =
+        || boundary("Enforce", json!({"tables": null, "transactions": {}}))["spec"].take();
+    let claims = rule(BOUNDARIES, "spec", "expectClaimsEvery requires");
+    let daily = || ("/expectClaimsEvery", json!("25h"));
+    for (store, base) in [("postgres", checked as fn() -> Value), ("mysql", in_mysql)] {
+        let of_store = |message| rule(BOUNDARIES, &format!("spec.{store}"), message);
+        let [tables, shared_tables, shared_with, transactions] =
+            ["tables", "sharedTables", "sharedWith", "transactions"].map(|field| format!("/{store}/{field}"));
+        let list = |pointer| (pointer, json!([{"schema": "s", "name": "t"}]));
+        let one = of_store("exactly one of tables and sharedTables");
+        table.accepts(one, base, []);
+        table.accepts(one, base, [list(tables.as_str())]);
+        table.accepts(one, base, [list(&shared_tables)]);
+        table.refuses(one, base, [list(&tables), list(&shared_tables)]);
+        table.refuses(one, base, [(&transactions, ABSENT)]);
+        table.refuses(of_store("sharedWith requires"), base, [(&shared_with, json!(["web"]))]);
+        table.accepts(claims, base, [daily()]);
+        table.accepts(claims, base, [daily(), list(&shared_tables), (&shared_with, json!(["web"]))]);
+        table.refuses(claims, base, [daily(), list(&shared_tables)]);
+        table.refuses(claims, base, [daily(), list(&tables)]);
+    }
+    let transactions = || [("/postgres/transactions", json!({}))];
+    for (message, other) in
+        [("excludes conditionalUpdate", conditional as fn() -> Value), ("excludes keyColumn", shared)]
+    {
+        let excludes = rule(BOUNDARIES, "spec.postgres", message);
+        table.accepts(excludes, other, []);
+        table.refuses(excludes, other, transactions());
+    }
+}
+
 fn kubernetes_rules(table: &mut Table) {
     let one = rule(BOUNDARIES, "spec.kubernetes.targets.[]", "exactly one of names and selector");
     table.accepts(one, pod_identity, []);
@@ -640,6 +673,7 @@ async fn the_base_objects_are_accepted_and_readable_as_our_types() {
     let boundaries = [
         managed(),
         shared(),
+        checked(),
         conditional(),
         pod_identity(),
         redis_boundary(),

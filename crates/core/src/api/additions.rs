@@ -94,7 +94,8 @@ pub struct BoundaryAdditions {
 pub struct BoundarySpecAdditions {
     /// The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
     /// After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
-    /// version that writes without claims. At least `1m`. Requires `sharedWith`.
+    /// version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
+    /// tables, where a take of a key counts as a claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect_claims_every: Option<ShortDuration>,
     /// What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens
@@ -128,8 +129,9 @@ pub struct PostgresAdditions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub exempt_members_of: Vec<String>,
-    /// Workers check their own transactions, so the boundary needs no tables and the guard no triggers.
-    /// Requires a lock with `epochs: Database`.
+    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
+    /// guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
+    /// library is admitted, which is the limit `UnclaimedWritesPass`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<CheckedTransactions>,
 }
@@ -167,7 +169,7 @@ pub struct BoundaryStatusAdditions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked_at: Option<Time>,
     /// When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
-    /// Absent if the guard has recorded none.
+    /// Without tables, when a worker last took a key. Absent if the guard has recorded none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_claim_at: Option<Time>,
     /// The logins that `spec.postgres.exemptMembersOf` exempts, as of `checkedAt`.

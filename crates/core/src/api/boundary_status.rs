@@ -64,9 +64,10 @@ pub enum LimitName {
     OtherIdentitiesNotFenced,
     /// The controller is known to act outside the API server, and the lock declares no boundary for that.
     ExternalEffectsNotFenced,
-    /// A writer role can write without a claim, because it is in `sharedWith` or owns a guarded table.
+    /// A writer role can write without a claim, because it is in `sharedWith` or owns a guarded table, or
+    /// because the boundary has `transactions` and no tables.
     UnclaimedWritesPass,
-    /// `sharedWith` is set, and no writer role has written with a valid claim yet, or for longer than
+    /// Writes may pass without a claim, and no writer role has used a valid one yet, or for longer than
     /// `spec.expectClaimsEvery`. It cannot be accepted.
     NoClaimSeen,
     /// A worker that reads its ticket too late can displace the lock's owner. Informational: it does not

@@ -197,10 +197,11 @@ pub const RULES: &[Rule] = &[
     Rule {
         plural: BOUNDARIES,
         at: "spec",
-        rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && has(self.postgres.sharedWith)) || \
-               (has(self.mysql) && has(self.mysql.sharedWith))",
-        message: "expectClaimsEvery requires postgres.sharedWith or mysql.sharedWith: other guards refuse \
-                  every write without a claim, so remove it",
+        rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && (has(self.postgres.sharedWith) || \
+               !(has(self.postgres.tables) || has(self.postgres.sharedTables)))) || (has(self.mysql) && \
+               (has(self.mysql.sharedWith) || !(has(self.mysql.tables) || has(self.mysql.sharedTables))))",
+        message: "expectClaimsEvery requires sharedWith, or transactions without tables, in postgres or mysql: \
+                  other guards refuse every write without a claim, so remove it",
     },
     Rule {
         plural: BOUNDARIES,
@@ -350,6 +351,21 @@ pub const RULES: &[Rule] = &[
         at: "spec.postgres",
         rule: "!has(self.conditionalUpdate) || !has(self.sharedTables)",
         message: "sharedTables must be absent with conditionalUpdate: list the statement's table in tables",
+    },
+    Rule {
+        plural: BOUNDARIES,
+        at: "spec.postgres",
+        rule: "!has(self.transactions) || !has(self.conditionalUpdate)",
+        message: "transactions excludes conditionalUpdate, which has no guard that could check a transaction: \
+                  remove one of them",
+    },
+    Rule {
+        plural: BOUNDARIES,
+        at: "spec.postgres",
+        rule: "!has(self.transactions) || !has(self.sharedTables) || \
+               self.sharedTables.all(table, !has(table.keyColumn))",
+        message: "transactions excludes keyColumn, because the check of a transaction sees no rows: remove one \
+                  of them",
     },
     shortest_key_retention("spec.postgres"),
     except_needs_wildcard("spec.postgres.sharedTables.[]"),
@@ -519,8 +535,8 @@ const fn one_list_of_tables(at: &'static str) -> Rule {
     Rule {
         plural: BOUNDARIES,
         at,
-        rule: "has(self.tables) != has(self.sharedTables)",
-        message: "exactly one of tables and sharedTables must be set",
+        rule: "has(self.tables) ? !has(self.sharedTables) : has(self.sharedTables) || has(self.transactions)",
+        message: "exactly one of tables and sharedTables must be set, or neither with transactions: {}",
     }
 }
 
@@ -529,7 +545,8 @@ const fn shared_with_needs_shared_tables(at: &'static str) -> Rule {
         plural: BOUNDARIES,
         at,
         rule: "!has(self.sharedWith) || has(self.sharedTables)",
-        message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists",
+        message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists, and a \
+                  boundary without tables restricts no other writer",
     }
 }
 

@@ -46,21 +46,25 @@ impl<K: HasAdditions> Deref for Extended<K> {
 impl<K: HasAdditions + Serialize> Serialize for Extended<K> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut object = serde_json::to_value(&self.object).map_err(ser::Error::custom)?;
-        merge(&mut object, serde_json::to_value(&self.additions).map_err(ser::Error::custom)?);
+        let mut additions = serde_json::to_value(&self.additions).map_err(ser::Error::custom)?;
+        // An empty `spec` or `status` adds nothing. Further down, an empty mapping is a value: `transactions: {}`.
+        if let Value::Object(parts) = &mut additions {
+            parts.retain(|_, part| part.as_object().is_none_or(|fields| !fields.is_empty()));
+        }
+        merge_additions(&mut object, additions);
         object.serialize(serializer)
     }
 }
 
-/// Copies the fields of `additions` to the same paths in `object`. An empty mapping adds nothing.
-fn merge(object: &mut Value, additions: Value) {
-    match additions {
-        Value::Object(fields) => {
-            let is_empty = |value: &Value| value.as_object().is_some_and(serde_json::Map::is_empty);
-            for (name, value) in fields.into_iter().filter(|(_, value)| !is_empty(value)) {
-                merge(&mut object[name], value);
+/// Copies the fields of `additions` to the same paths in `object`.
+pub fn merge_additions(object: &mut Value, additions: Value) {
+    match (object, additions) {
+        (Value::Object(object), Value::Object(fields)) => {
+            for (name, value) in fields {
+                merge_additions(object.entry(name).or_insert(Value::Null), value);
             }
         }
-        value => *object = value,
+        (object, value) => *object = value,
     }
 }
 
@@ -119,6 +123,7 @@ mod tests {
     fn additional_fields_survive_a_round_trip_beside_the_others() {
         let mut object = plain();
         object["spec"]["expectClaimsEvery"] = json!("25h");
+        object["spec"]["postgres"] = json!({"transactions": {}});
         object["status"] = json!({"verdict": "Proven", "lastClaimAt": "2026-12-01T00:00:00Z"});
         let boundary: Extended<WriteBoundary> = serde_json::from_value(object.clone()).unwrap();
         assert_eq!(boundary.additions.spec.expect_claims_every, "25h".parse().ok());

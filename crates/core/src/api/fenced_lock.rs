@@ -187,7 +187,7 @@ pub struct ExternalCoordinator {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum EpochSource {
-    /// The guarded database issues them: workers call `fencedlock.ticket` and `fencedlock.take_key`.
+    /// The guarded database issues them: workers call `fencedlock.ticket` and `fencedlock.take_checked`.
     Database,
 }
 

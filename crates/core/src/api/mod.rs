@@ -41,7 +41,7 @@ pub use boundary_status::{
 pub use connection::{ConnectionSpec, ConnectionSpecExt, ConnectionTls, TlsMode};
 pub use coverage::{Coverage, CoverageExt, HarmlessWrite, NameList, NameListExt};
 pub use duration::{DurationError, ShortDuration};
-pub use extended::Extended;
+pub use extended::{Extended, merge_additions};
 pub use external::{ExternalBoundary, IdempotencyKey, Ledger};
 pub use fenced_lock::{
     BoundaryStatus, Coordinator, EpochSource, ExternalCoordinator, Fenced, FencedLock, FencedLockSpec,

@@ -19,7 +19,8 @@ pub struct MySqlBoundary {
     /// `spec.connection`.
     #[serde(default = "Connection::unset", skip_serializing_if = "Connection::is_unset")]
     pub connection: Connection,
-    /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`.
+    /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
+    /// neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub tables: Vec<PostgresTable>,
@@ -28,8 +29,9 @@ pub struct MySqlBoundary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub shared_tables: Vec<SharedTable>,
-    /// Workers check their own transactions, so the boundary needs no tables and the guard no triggers.
-    /// Requires a lock with `epochs: Database`.
+    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
+    /// guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
+    /// library is admitted, which is the limit `UnclaimedWritesPass`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<CheckedTransactions>,
     /// The users that may write `sharedTables` without a claim: the web tier, migrations and the workers of

@@ -12,7 +12,8 @@ pub struct PostgresBoundary {
     /// The URL of the operator's connection to the database. Set either this or `spec.connection`.
     #[serde(default = "Connection::unset", skip_serializing_if = "Connection::is_unset")]
     pub connection: Connection,
-    /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`.
+    /// The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
+    /// neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub tables: Vec<PostgresTable>,

@@ -51,6 +51,10 @@ pub trait WriteBoundarySpecExt {
     /// The tables of a boundary in a SQL database.
     fn sql_tables(&self) -> Option<SqlTables<'_>>;
 
+    /// Whether this is a SQL boundary without tables, which the schema allows only with `transactions`. Its guard
+    /// has no trigger.
+    fn only_checks_transactions(&self) -> bool;
+
     /// The settings of a boundary that guards objects in the API server.
     fn object_settings(&self) -> Option<&KubernetesBoundary>;
 
@@ -120,6 +124,10 @@ impl WriteBoundarySpecExt for WriteBoundarySpec {
             Protected::Tables(settings) => Some(settings),
             _ => None,
         })
+    }
+
+    fn only_checks_transactions(&self) -> bool {
+        self.sql_tables().is_some_and(|sql| !sql.has_tables())
     }
 
     fn object_settings(&self) -> Option<&KubernetesBoundary> {
