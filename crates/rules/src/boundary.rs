@@ -21,7 +21,7 @@ use super::{
     coverage,
     finding::{Findings, Reason},
     schema::FieldError,
-    service_account,
+    service_account, transactions,
 };
 pub use super::{
     acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
@@ -75,6 +75,12 @@ impl BoundaryEvaluationExt for BoundaryEvaluation {
 
 /// Evaluates a boundary and returns the first verdict that applies. Every combination of facts has a verdict.
 pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
+    let evidence = &*transactions::with_limit(facts.spec, facts.evidence);
+    evaluate_evidence(&BoundaryVerdictInput { evidence, ..*facts })
+}
+
+/// Like [`evaluate`], with no limit but those in the evidence.
+pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
     if let Some(invalid) = invalid(facts) {
         return invalid;
     }
@@ -117,8 +123,9 @@ pub fn evaluate(facts: &BoundaryVerdictInput<'_>) -> BoundaryEvaluation {
 /// forever. It also ignores `FailoverMayForget` and `RecoveryRequired`, which every boundary on the server reports
 /// itself. Any other limit counts, even if this lock accepts it.
 pub fn guard_proven_until(facts: &BoundaryVerdictInput<'_>) -> Option<Timestamp> {
-    let Evidence::Seen(seen) = facts.evidence else { return None };
-    let mut seen = seen.clone();
+    let Evidence::Seen(mut seen) = transactions::with_limit(facts.spec, facts.evidence).into_owned() else {
+        return None;
+    };
     seen.findings.retain(|finding| match finding.reason {
         Reason::Limit(limit) => !matches!(limit, LimitName::WritesNotCovered | LimitName::FailoverMayForget),
         Reason::Unproven(obstacle) => obstacle.reason != reason::RECOVERY_REQUIRED,

@@ -1,7 +1,8 @@
 //! Detects that a boundary's workers have stopped sending claims.
 //!
 //! A guard on shared tables admits writes without a claim from the roles in `sharedWith`. An application that
-//! is rolled back to such a role keeps working unfenced, and only the absence of claims shows it.
+//! is rolled back to such a role keeps working unfenced, and only the absence of claims shows it. The same holds
+//! for a guard without triggers, where a take of a key counts as a claim.
 
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ pub fn assess(expected: ShortDuration, last_claim: Option<Timestamp>, now: Times
         Some(remaining) => Claims::Recent(remaining),
         // The message has no time of its own, because that would change the status at every reading.
         None => Claims::Overdue(format!(
-            "no write has carried a valid claim for longer than spec.expectClaimsEvery ({expected}); \
+            "no worker has used a valid claim for longer than spec.expectClaimsEvery ({expected}); \
              status.lastClaimAt has the time of the last one. Check that the workers run, and that they were \
              not rolled back to a version that writes without claims. If they only had nothing to write, \
              raise the value"

@@ -19,6 +19,7 @@ use super::{
     coverage,
     evidence::Evidence,
     lock::{self, BoundaryLookup, LockVerdictInput, PresentBoundary, RequiredBoundary},
+    transactions,
 };
 
 /// Part of the message if a lock is not fenced only because a guard that enforces has no current proof.
@@ -91,7 +92,7 @@ pub fn boundary(
     lock: &FencedLockSpec,
     status: Option<&WriteBoundaryStatus>,
 ) -> BoundaryFencing {
-    let mut evidence = facts.evidence.clone();
+    let mut evidence = transactions::with_limit(facts.spec, facts.evidence).into_owned();
     let mut gaps = Vec::new();
     if let Evidence::Seen(seen) = &mut evidence {
         let findings = &mut seen.findings;
@@ -105,7 +106,7 @@ pub fn boundary(
     gaps.extend(coverage::catch_all(facts.spec).map(|pattern| {
         format!("the pattern {:?} in spec.harmlessWrites matches everything", shorten(pattern, 80))
     }));
-    let guard = boundary::evaluate(&BoundaryVerdictInput { evidence: &evidence, ..*facts });
+    let guard = boundary::evaluate_evidence(&BoundaryVerdictInput { evidence: &evidence, ..*facts });
     let guard = boundary::for_epoch_source(guard, lock, facts.spec, status);
     let lacks_proof = matches!(
         guard.reason,

@@ -31,6 +31,7 @@ pub mod schema;
 pub mod service_account;
 mod setup_fault;
 pub mod statement;
+pub mod transactions;
 pub mod trial;
 
 pub use setup_fault::SetupFault;

@@ -149,7 +149,15 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     let Some(observed @ Observed { counted_at: Some(counted_at), .. }) = &status.observed else {
         return unknown("this guard has not counted the writes that it would refuse: see status.observed");
     };
-    let Some(logins) = find(&status.conditions, on_boundary::WRITERS_LISTED) else {
+    let other_writers = if input.boundary.spec.only_checks_transactions() {
+        "Mode Enforce refuses only the checked transactions of former owners, and no other writer".to_owned()
+    } else if let Some(logins) = find(&status.conditions, on_boundary::WRITERS_LISTED) {
+        format!(
+            "{}. Make sure that everything that writes indirectly, as through a function, a trigger, a scheduled \
+             event or a view, has run",
+            logins.message
+        )
+    } else {
         return unknown("the operator has not checked which logins may write: check that it is up to date");
     };
     let now = input.now;
@@ -169,10 +177,7 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     }
     let period = if input.since.is_some() { "within --since" } else { "so far" };
     Readiness::Safe(format!(
-        "no write {period} would have been refused (counted {counted} ago). {}. Make sure that \
-         everything that writes indirectly, as through a function, a trigger, a scheduled event or a \
-         view, has run",
-        logins.message
+        "no write {period} would have been refused (counted {counted} ago). {other_writers}"
     ))
 }
 
@@ -194,7 +199,10 @@ fn refused_writers(input: &ReadinessInput<'_>, observed: &Observed) -> Option<St
         || observed.writers.is_empty() && observed.would_refuse.is_some_and(|count| count > 0);
     writers.extend(has_unlisted.then(|| "writers that are not listed".to_owned()));
     let spec = &input.boundary.spec;
-    let remedy = if spec.declares(|kind| kind.guards_tables) {
+    let remedy = if spec.only_checks_transactions() {
+        ". These workers went on after another had taken their key. That is what mode Enforce is for, unless \
+         the lock lets several workers hold one key; --since ignores earlier writes"
+    } else if spec.declares(|kind| kind.guards_tables) {
         ". Give workers the claim, and list other roles in sharedWith; --since ignores earlier writes"
     } else {
         ""
@@ -214,6 +222,13 @@ mod tests {
 
     /// Assesses a quiet PostgreSQL boundary at 12:00, after replacing one of its fields.
     fn assess_with(pointer: &str, value: Value, since: Option<Duration>) -> Option<Readiness> {
+        assess_with_all([(pointer, value)], since)
+    }
+
+    fn assess_with_all<const N: usize>(
+        edits: [(&str, Value); N],
+        since: Option<Duration>,
+    ) -> Option<Readiness> {
         let condition = |type_: &str, status: &str| {
             json!({"type": type_, "status": status, "reason": "R", "message": "the cause",
                 "lastTransitionTime": "2026-12-01T11:00:00Z"})
@@ -225,7 +240,9 @@ mod tests {
                     condition("WritersListed", "True")],
                 "fence": {"epoch": 1, "holder": "w", "activatedAt": "2026-12-01T11:00:00Z"},
                 "observed": {"wouldRefuse": 0, "countedAt": "2026-12-01T11:59:00Z", "writers": []}}});
-        *boundary.pointer_mut(pointer).unwrap() = value;
+        for (pointer, value) in edits {
+            *boundary.pointer_mut(pointer).unwrap() = value;
+        }
         let boundary = serde_json::from_value(boundary).unwrap();
         let now = "2026-12-01T12:00:00Z".parse().unwrap();
         let lock = &FencedLockStatus::default();
@@ -273,6 +290,27 @@ mod tests {
                 "{type_}: {readiness:?}"
             );
         }
+    }
+
+    #[test]
+    fn checked_transactions_need_no_list_of_logins() {
+        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Observe", "postgres": {}});
+        let with = |edit| {
+            assess_with_all(
+                [("/spec", spec.clone()), ("/status/conditions/2/type", json!("Other")), edit],
+                None,
+            )
+        };
+        let quiet = with(("/status/observed/wouldRefuse", json!(0)));
+        assert!(
+            matches!(&quiet, Some(Readiness::Safe(text)) if text.contains("no other writer")),
+            "{quiet:?}"
+        );
+        let stale = with(("/status/observed/writers", json!([{"role": "app"}])));
+        assert!(
+            matches!(&stale, Some(Readiness::WouldRefuse(text)) if text.starts_with("app. These workers went on")),
+            "{stale:?}"
+        );
     }
 
     #[test]

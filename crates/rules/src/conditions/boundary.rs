@@ -222,7 +222,7 @@ fn issues_epochs(observed: &evidence::BoundaryEvidence) -> ConditionDraft {
             "takes are refused, because the epoch sequence is behind the fences: run fencedlock recover";
         return ConditionDraft::new(on_boundary::ACTIVATED, Truth::Unknown, reason::TAKES_REFUSED, message);
     }
-    let message = "nothing to activate: workers take the fence of each key (fencedlock.take_key)";
+    let message = "nothing to activate: workers take the fence of each key themselves";
     ConditionDraft::new(on_boundary::ACTIVATED, true, reason::DATABASE_EPOCHS, message)
 }
 

@@ -87,7 +87,7 @@ fn active_message(facts: &KeyedFacts<'_>) -> String {
     });
     format!(
         "each database issues epochs to the workers, which call fencedlock.ticket('{}') and \
-         fencedlock.take_key{voided}",
+         then take a key{voided}",
         facts.lock
     )
 }

@@ -113,6 +113,16 @@ fn limits_count_whether_or_not_they_are_accepted() {
 }
 
 #[test]
+fn checked_transactions_fence_partly_although_the_store_reports_no_limit() {
+    for covers in [&[LimitName::UnclaimedWritesPass][..], &[]] {
+        let checked = spec(json!({"type": "Postgres", "mode": "Enforce", "postgres": {}}), covers);
+        let result = fencing(&[(checked, database(&[], &[]).1)]);
+        assert_eq!(result.fenced, Fenced::Partly, "{covers:?}");
+        assert!(result.message.contains("UnclaimedWritesPass: only the transactions"), "{result:?}");
+    }
+}
+
+#[test]
 fn boundary_without_a_current_proof_fences_nothing() {
     for (boundary, expected) in [
         (mail_server(), reason::CANNOT_ENFORCE),
