@@ -26,6 +26,10 @@ spec:
     expression: oldObject.spec.?deletionPolicy.orValue('') == 'Open' || variables.kind == 'ServiceAccount'
   - name: isSql
     expression: has(oldObject.spec.postgres) || has(oldObject.spec.mysql)
+  - name: hasTables
+    expression: >-
+      oldObject.spec.?postgres.?tables.hasValue() || oldObject.spec.?postgres.?sharedTables.hasValue()
+      || oldObject.spec.?mysql.?tables.hasValue() || oldObject.spec.?mysql.?sharedTables.hasValue()
   - name: writers
     expression: oldObject.spec.?postgres.?writerRoles.orValue(oldObject.spec.?mysql.?writerUsers.orValue([]))
   - name: isShared
@@ -37,7 +41,11 @@ spec:
     message: >-
       Deletion allowed. Advice: the operator opens this boundary's guard, so writers without a claim are no longer refused. The guard stays closed if the operator is not running
       or cannot reach it: check with fencedlock audit --cluster
-  - expression: variables.opens || !variables.isSql
+  - expression: variables.opens || !variables.isSql || variables.hasTables
+    messageExpression: >-
+      'Deletion allowed. Advice: the guard stays in the database without a proof, and still refuses the checked transactions of former owners, but no other writer. To remove it, run '
+      + variables.remove
+  - expression: variables.opens || !variables.hasTables
     messageExpression: >-
       'Deletion allowed. Advice: the guard stays in the database, and refuses the writes of ' + variables.writers.map(writer, string(writer)).join(', ')
       + ' and of every other role that is not exempt' + (variables.isShared ? ' or in sharedWith' : '')

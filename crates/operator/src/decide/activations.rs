@@ -143,6 +143,12 @@ pub(super) fn activations(
                 .then(|| ActivationState::Failed(format!("the operator cannot read it: {cause}")))
         }
         BoundaryEntryState::Present { object, .. } if !observed.lock.spec.waits_for(&object.spec) => None,
+        BoundaryEntryState::Present { object, .. } if object.spec.only_checks_transactions() => {
+            let cause =
+                "it lists no tables, so nothing would check this grant: list them, and remove transactions";
+            blocks_grant(observed, entry)
+                .then(|| ActivationState::HeldBack(reason::FIELD_INVALID, cause.to_owned()))
+        }
         BoundaryEntryState::Present { object, has_backend: false, .. } => {
             let remedy = if object.spec.guard_mode().is_some() {
                 "its spec.mode to Observe"
@@ -174,7 +180,8 @@ pub(super) fn activatable<'a>(
     let BoundaryEntryState::Present { object, has_backend: true, .. } = &entry.state else { return None };
     let postponed =
         installation::postponement_reason(object, Some(&observed.lock), observed.older.as_deref());
-    (postponed.is_none() && observed.lock.spec.waits_for(&object.spec)).then_some(object)
+    let has_fence = observed.lock.spec.waits_for(&object.spec) && !object.spec.only_checks_transactions();
+    (postponed.is_none() && has_fence).then_some(object)
 }
 
 /// The boundaries that admit a former owner while the lock is vacant, for example after their store was

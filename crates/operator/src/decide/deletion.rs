@@ -24,7 +24,7 @@ pub(crate) fn store_of(spec: &WriteBoundarySpec) -> String {
     format!("{}\0{}", spec.type_, database.or(account).unwrap_or_default())
 }
 
-/// Whether the status shows that the guard refuses writes. `None` if it shows neither.
+/// Whether the status shows that the guard refuses writes without a claim. `None` if it shows neither.
 pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) -> Option<bool> {
     if status.reason.as_deref() == Some(reason::NOT_ENROLLED) {
         return Some(false);
@@ -36,7 +36,8 @@ pub(crate) fn is_closed(boundary: &WriteBoundary, status: &WriteBoundaryStatus) 
     let needs_no_owner = spec.declares(|kind| {
         if enforces(spec) { kind.enforces_without_activation } else { kind.observes_without_activation }
     });
-    (is_activated || (is_installed && needs_no_owner)).then(|| enforces(spec))
+    (is_activated || (is_installed && needs_no_owner))
+        .then(|| enforces(spec) && !spec.only_checks_transactions())
 }
 
 /// The boundary without its proof and without the conditions that vouch for its guard.
@@ -109,7 +110,8 @@ mod tests {
     fn boundary(uid: &str, secret: &str) -> Value {
         json!({"metadata": {"name": "db", "uid": uid, "generation": 2}, "spec": {
             "lockRef": {"name": "a"}, "type": "Postgres", "mode": "Enforce", "deletionPolicy": "Open",
-            "postgres": {"connection": {"secretKeyRef": {"name": secret, "key": "url"}}, "writerRoles": ["w"]}}})
+            "postgres": {"connection": {"secretKeyRef": {"name": secret, "key": "url"}}, "writerRoles": ["w"],
+                "tables": [{"schema": "s", "name": "t"}]}}})
     }
 
     fn lock(boundaries: &Value) -> Value {

@@ -6,7 +6,7 @@ use fencedlock_core::api::{
     BoundaryType, FencedLock, WriteBoundary,
     kinds::{BoundaryTypeExt, WriteBoundarySpecExt},
 };
-use fencedlock_rules::{conditions::ActivationState, evidence::Evidence};
+use fencedlock_rules::{conditions::ActivationState, evidence::Evidence, transactions};
 use fencedlock_store::{Owner, fence::owner};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, ResourceExt, api::ListParams};
@@ -38,9 +38,8 @@ pub(crate) async fn cached_boundaries(
     let unlisted =
         shard.caches.boundaries_by_lock.members(key).into_iter().map(|boundary| boundary.name().to_owned());
     let found = |name: &str| shard.caches.boundaries.get(&key.sibling(name));
-    let lookup = |name: &str| {
-        found(name).map_or(BoundaryEntryState::Missing, |boundary| state(shard, key.name(), boundary))
-    };
+    let lookup =
+        |name: &str| found(name).map_or(BoundaryEntryState::Missing, |boundary| state(shard, lock, boundary));
     let state = |name: &str| {
         unread.as_ref().map_or_else(|| lookup(name), |cause| BoundaryEntryState::Unreadable(cause.clone()))
     };
@@ -89,9 +88,9 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
             let referring =
                 found.iter().filter(|(_, boundary)| refers(boundary)).map(|(name, _)| name.clone());
             let lookup = |boundary: &str| {
-                found
-                    .get(boundary)
-                    .map_or(BoundaryEntryState::Missing, |boundary| state(shard, name, boundary.clone()))
+                found.get(boundary).map_or(BoundaryEntryState::Missing, |boundary| {
+                    state(shard, &observed.lock, boundary.clone())
+                })
             };
             observed.boundaries = boundary_entries(&observed.lock, referring, lookup);
             observed.boundaries_unread = None;
@@ -111,8 +110,8 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
 }
 
 /// Classifies a boundary as another lock's, malformed or present.
-fn state(shard: &Shard, lock: &str, found: ParsedObject<WriteBoundary>) -> BoundaryEntryState {
-    if let Some(other) = found.lock().filter(|other| *other != lock) {
+fn state(shard: &Shard, lock: &FencedLock, found: ParsedObject<WriteBoundary>) -> BoundaryEntryState {
+    if let Some(other) = found.lock().filter(|other| Some(*other) != lock.metadata.name.as_deref()) {
         return BoundaryEntryState::OtherLock(other.to_owned());
     }
     match found.object {
@@ -120,10 +119,11 @@ fn state(shard: &Shard, lock: &str, found: ParsedObject<WriteBoundary>) -> Bound
         Ok(boundary) => {
             let has_backend = shard.backends.reader(&boundary).is_some();
             BoundaryEntryState::Present {
-                field_errors: schema_errors::errors(
+                field_errors: schema_errors::of_boundary(
                     &shard.caches.boundaries,
-                    &key_of(&boundary),
-                    &boundary.spec,
+                    &boundary,
+                    &found.additions.spec,
+                    Some(lock),
                 ),
                 evidence: evidence_for_lock(shard, &boundary),
                 object: Arc::new(boundary),
@@ -151,6 +151,9 @@ pub(crate) fn evidence(shard: &Shard, boundary: &WriteBoundary, now: Timestamp) 
     let Some(backend) = shard.backends.reader(boundary) else { return Evidence::NotImplemented };
     let mut seen = shard.jobs.proofs.evidence(boundary, now);
     shard.jobs.coverage.apply(boundary, &mut seen);
+    if let Some(limit) = transactions::limit(&boundary.spec) {
+        seen.findings.replace(limit);
+    }
     if let Some(account) = service_account::gather(shard, boundary) {
         account.apply(&mut seen);
     }

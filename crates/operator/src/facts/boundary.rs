@@ -6,6 +6,7 @@ use fencedlock_rules::{
     evidence::{Evidence, LockState},
     finding::Reason,
     schema::FieldError,
+    transactions,
 };
 use fencedlock_store::{Activation, Owner, fence};
 use k8s_openapi::jiff::Timestamp;
@@ -69,6 +70,7 @@ pub(crate) fn gather<'a>(
         coverage: account
             .as_ref()
             .map(|account| account.coverage.clone())
+            .or_else(|| transactions::coverage(&boundary.spec))
             .or_else(|| shard.jobs.coverage.get(boundary)),
         last,
         reconciled,

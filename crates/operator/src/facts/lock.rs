@@ -58,7 +58,7 @@ pub(crate) async fn gather(
     let activations =
         owner(&before).map_or_else(BTreeMap::new, |owner| activation_states(shard, &boundaries, &owner));
     Ok(LockSnapshot {
-        field_errors: schema_errors::errors(&shard.caches.locks, &key, &lock.spec),
+        field_errors: schema_errors::of_lock(&shard.caches.locks, &lock),
         older: older_lock(shard, &key, &lock),
         remembered: shard.track_highest_epoch(&lock),
         now: Timestamp::now(),

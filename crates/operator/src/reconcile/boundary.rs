@@ -127,7 +127,8 @@ fn collect<'a>(
     jobs: &mut PlannedJobs,
 ) -> Option<BoundarySnapshot<'a>> {
     let boundary = &extended.object;
-    let field_errors = schema_errors::errors(&shard.caches.boundaries, key, &boundary.spec);
+    let field_errors =
+        schema_errors::of_boundary(&shard.caches.boundaries, boundary, &extended.additions.spec, lock);
     let is_valid = field_errors.is_empty();
     let older_lock = lock
         .and_then(|lock| facts::lock::older_lock(shard, &key.sibling(&boundary.spec.lock_ref.name), lock));

@@ -3,7 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use fencedlock_core::api::{Extended, FencedLock, WriteBoundary, kinds::FencedLockSpecExt};
+use fencedlock_core::api::{
+    Extended, FencedLock, WriteBoundary,
+    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
+};
 use fencedlock_store::{Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner};
 use k8s_openapi::jiff::Timestamp;
 
@@ -48,7 +51,9 @@ impl PlannedJobs {
             shard.metrics.examined(boundary.spec.type_, &probes);
             shard.jobs.coverage.invalidate(key);
         }
+        // A checked transaction is fenced whatever it writes, so there are no tables to compare.
         let reader = shard.backends.permission_reader(boundary, lock);
+        let reader = reader.filter(|_| !boundary.spec.only_checks_transactions());
         let permissions =
             reader.map(|reader| shard.jobs.coverage.collect(boundary, reader, &shard.boundary_queue));
         Self { examination: Some((backend, planned)), permissions, ledger_due_in: None }

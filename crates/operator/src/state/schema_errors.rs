@@ -1,20 +1,46 @@
 //! Caches schema validation results per spec, because validation costs more than all other computation in a
 //! reconcile.
 
-use fencedlock_rules::{schema, schema::FieldError};
+use fencedlock_core::api::{BoundarySpecAdditions, FencedLock, WriteBoundary, merge_additions};
+use fencedlock_rules::{schema, schema::FieldError, transactions};
 use kube::Resource;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::cache::Cache;
-use crate::objects::{fingerprint::fingerprint, key::ObjectKey, summary::Summarise};
+use crate::objects::{
+    fingerprint::fingerprint,
+    key::{ObjectKey, key_of},
+    summary::Summarise,
+};
 
-/// Returns all schema violations in an object's spec.
-pub(crate) fn errors<K>(cache: &Cache<K>, key: &ObjectKey, spec: &impl Serialize) -> Vec<FieldError>
+/// Returns all schema violations in a lock's spec.
+pub(crate) fn of_lock(cache: &Cache<FencedLock>, lock: &FencedLock) -> Vec<FieldError> {
+    errors(cache, &key_of(lock), &lock.spec, &Map::new())
+}
+
+/// Returns all schema violations in a boundary's spec, and the fields that its lock does not allow.
+pub(crate) fn of_boundary(
+    cache: &Cache<WriteBoundary>,
+    boundary: &WriteBoundary,
+    additions: &BoundarySpecAdditions,
+    lock: Option<&FencedLock>,
+) -> Vec<FieldError> {
+    let mut errors = errors(cache, &key_of(boundary), &boundary.spec, additions);
+    errors.extend(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)));
+    errors
+}
+
+fn errors<K>(
+    cache: &Cache<K>,
+    key: &ObjectKey,
+    spec: &impl Serialize,
+    additions: &impl Serialize,
+) -> Vec<FieldError>
 where
     K: Summarise + Resource<DynamicType = ()>,
 {
-    let Ok(text) = serde_json::to_string(spec) else { return Vec::new() };
+    let Ok(text) = serde_json::to_string(&(spec, additions)) else { return Vec::new() };
     let hash = fingerprint(&text);
     let cached = |violations: &Option<(u64, Box<[FieldError]>)>| {
         violations.as_ref().filter(|(cached_hash, _)| *cached_hash == hash).map(|(_, errors)| errors.to_vec())
@@ -22,7 +48,8 @@ where
     if let Some(errors) = cache.derived(key, |notes| cached(&notes.schema_errors)).flatten() {
         return errors;
     }
-    let value = serde_json::from_str(&text).unwrap_or(Value::Null);
+    let (mut value, additions): (Value, Value) = serde_json::from_str(&text).unwrap_or_default();
+    merge_additions(&mut value, additions);
     let errors = schema::check(&K::kind(&()), &serde_json::json!({ "spec": value }));
     cache.derived(key, |notes| notes.schema_errors = Some((hash, errors.clone().into())));
     errors
@@ -30,7 +57,7 @@ where
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::FencedLock;
+    use fencedlock_core::api::Extended;
     use serde_json::json;
 
     use super::*;
@@ -45,8 +72,7 @@ mod tests {
             serde_json::from_value(json!({"metadata": {"namespace": "n", "name": "a"}, "spec": spec}))
                 .unwrap()
         };
-        let check =
-            |lease: &str| errors(&cache, &ObjectKey::new("n", "a"), &lock(lease).object.unwrap().spec);
+        let check = |lease: &str| of_lock(&cache, &lock(lease).object.unwrap());
         let violations = check("NOT A NAME");
         cache.put(&lock("a"), false);
         assert_eq!(check("a"), []);
@@ -54,5 +80,19 @@ mod tests {
         assert_eq!(check("NOT A NAME"), violations);
         assert_eq!(check("NOT A NAME"), violations, "known");
         assert_eq!(check("a"), []);
+    }
+
+    #[test]
+    fn a_boundary_is_validated_with_its_additional_fields() {
+        let connection = json!({"secretKeyRef": {"name": "db", "key": "url"}});
+        let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres",
+            "postgres": {"connection": connection, "transactions": {}}});
+        let boundary: Extended<WriteBoundary> =
+            serde_json::from_value(json!({"metadata": {"namespace": "n", "name": "b"}, "spec": spec}))
+                .unwrap();
+        let check = |additions| of_boundary(&Cache::default(), &boundary, additions, None);
+        assert_eq!(check(&boundary.additions.spec), []);
+        // An earlier operator does not know the field either.
+        assert_eq!(check(&BoundarySpecAdditions::default())[0].path, "spec.postgres");
     }
 }

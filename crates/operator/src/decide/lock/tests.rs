@@ -100,6 +100,17 @@ fn state(decision: &LockDecision) -> Option<(u64, GrantState)> {
     decision.status.grant.as_ref().map(|g| (g.epoch.get(), g.state))
 }
 
+/// `fencedlock run` would start its command, and nothing would check the claim.
+#[test]
+fn a_boundary_without_tables_is_not_activated_and_blocks_the_grant_of_a_lease() {
+    let mut entry = guard("Enforce");
+    let BoundaryEntryState::Present { object, .. } = &mut entry.state else { unreachable!() };
+    Arc::make_mut(object).spec.postgres.as_mut().unwrap().tables.clear();
+    let observed = observed("CorrectnessCritical", entry);
+    let decision = decision_for(&recorded(observed.clone(), &decision_for(&observed)));
+    assert_eq!((state(&decision), decision.activate), (Some((1, GrantState::Pending)), vec![]));
+}
+
 /// Otherwise a lock fenced by pod identity would get a better verdict when its Lease is unreadable.
 #[test]
 fn unreadable_lease_is_not_treated_as_vacant() {
