@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal, Write};
 
 use fencedlock_core::api::{WriteBoundarySpec, kinds::BoundaryTypeExt};
 use fencedlock_registry::manual_guards;
+use fencedlock_rules::transactions;
 use fencedlock_store::{
     ConnectionSource,
     manual_guard::{GuardRemoval, ManualGuard, RemovalRequest, SetupRequest},
@@ -46,7 +47,8 @@ struct Print {
     /// themselves
     #[arg(long)]
     external_lock: bool,
-    /// The lock is outside Kubernetes and has `epochs: Database`, so the guard keeps a fence per key
+    /// The lock is outside Kubernetes and has `epochs: Database`, so the guard keeps a fence per key. A boundary
+    /// with `transactions` implies this
     #[arg(long)]
     database_epochs: bool,
     /// Instead of the guard, print the SQL that creates this role or user for the workers, so that they no
@@ -113,7 +115,7 @@ fn print(args: &Print) -> Result<u8, Failure> {
         additions,
         operator: &args.operator_role,
         is_external_lock: args.external_lock,
-        has_database_epochs: args.database_epochs,
+        has_database_epochs: args.database_epochs || transactions::are_declared(spec, additions),
         worker_role: args.worker_role.as_deref(),
     };
     let script = guard.setup_script(&request).map_err(Failure::Other)?;

@@ -109,7 +109,8 @@ async fn hold_and_run(args: &Args) -> Result<u8, Failure> {
         .map_err(|error| Failure::Other(error.into()))?;
     let lease = declared.spec.coordinator.lease.map(|lease| lease.name).ok_or_else(|| {
         Failure::Other(format!(
-            "FencedLock {:?} has an external coordinator, so there is no Lease to acquire",
+            "FencedLock {:?} has an external coordinator, so there is no Lease to acquire, and nothing \
+             would fence the command: use a worker library, or a lock with a Lease and a boundary with tables",
             args.lock
         ))
     })?;

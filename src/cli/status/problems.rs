@@ -5,7 +5,7 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_core::{
     api::{
         Fenced, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt, Verdict,
-        conditions::reason,
+        conditions::reason, kinds::WriteBoundarySpecExt,
     },
     util::text::{age, printable},
 };
@@ -120,9 +120,14 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
             "The data is protected, unless a failure occurs whose risk was accepted."
         }
         (Some(Verdict::RiskAccepted), Some(Fenced::Partly)) if only_unclaimed_writes_pass(details) => {
-            "The data is protected from a former owner's writes that carry its claim, as those inside a hold do. \
-             It is not protected from a write that loses its claim, such as one from another thread, and that risk \
-             is accepted."
+            if details.boundaries.iter().any(|boundary| boundary.spec.only_checks_transactions()) {
+                "The data is protected from a former owner's transactions that a worker library checks. It is not \
+                 protected from any other write, such as one from another thread or pool, and that risk is accepted."
+            } else {
+                "The data is protected from a former owner's writes that carry its claim, as those inside a hold \
+                 do. It is not protected from a write that loses its claim, such as one from another thread, and \
+                 that risk is accepted."
+            }
         }
         (Some(Verdict::RiskAccepted), Some(Fenced::Partly)) => {
             "The data is partly protected: some writes of a former owner are not refused, and that risk is accepted."

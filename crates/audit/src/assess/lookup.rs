@@ -7,7 +7,7 @@ use std::{
 
 use fencedlock_catalog::findings::Severity;
 use fencedlock_core::api::{
-    StoreIdExt, WriteBoundarySpec, WriteBoundaryStatus,
+    BoundarySpecAdditions, StoreIdExt, WriteBoundarySpec, WriteBoundaryStatus,
     kinds::{WriteBoundarySpecExt, is_built_in},
 };
 use fencedlock_rules::{
@@ -18,6 +18,8 @@ use fencedlock_rules::{
     finding::Finding,
     lock::{BoundaryLookup, PresentBoundary, RequiredBoundary},
     recorded_findings,
+    schema::FieldError,
+    transactions,
 };
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
@@ -159,7 +161,7 @@ impl<'a> DeclarationIndex<'a> {
         let boundary = self.boundaries.get(&name)?.object.as_ref()?;
         let facts = boundary::BoundaryVerdictInput {
             spec: &boundary.spec,
-            field_errors: &[],
+            field_errors: &lock_errors(Some(lock), boundary),
             target_shared: None,
             lock: &lock_facts(Some(lock), boundary, options),
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
@@ -222,7 +224,7 @@ fn resolve_boundary(
         boundary,
         account,
         index.target_shared_with(name, boundary).as_deref(),
-        &lock_facts(Some(lock), boundary, options),
+        (Some(lock), &lock_facts(Some(lock), boundary, options)),
         options,
     );
     if let Some(coverage) =
@@ -260,16 +262,23 @@ pub(super) fn lock_facts(
     LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_deref().filter(|_| options.is_cluster))
 }
 
+/// The fields of a boundary that its lock does not allow. The audit keeps no additional fields, so only the operator
+/// finds `spec.postgres.transactions` beside tables.
+fn lock_errors(lock: Option<&LockObject>, boundary: &BoundaryObject) -> Vec<FieldError> {
+    let additions = &BoundarySpecAdditions::default();
+    Vec::from_iter(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)))
+}
+
 pub(super) fn evaluate_boundary(
     boundary: &BoundaryObject,
     account: Option<&FencedAccount>,
     target_shared: Option<&str>,
-    lock: &LockState,
+    (declared, lock): (Option<&LockObject>, &LockState),
     options: &AuditOptions,
 ) -> boundary::BoundaryEvaluation {
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        field_errors: &[],
+        field_errors: &lock_errors(declared, boundary),
         target_shared,
         lock,
         evidence: &evidence(boundary, account, options),

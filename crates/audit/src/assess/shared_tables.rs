@@ -1,4 +1,4 @@
-//! Predicts from manifests what the operator will report about shared tables and fences per key.
+//! Predicts from manifests what the operator will report about shared tables, checked transactions and fences per key.
 
 use fencedlock_catalog::findings::{AuditFinding, catalogue};
 use fencedlock_core::api::{
@@ -6,7 +6,10 @@ use fencedlock_core::api::{
     conditions::reason,
     kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
 };
-use fencedlock_rules::boundary::{BoundaryEvaluation, BoundaryEvaluationExt, with_predicted_limits};
+use fencedlock_rules::{
+    boundary::{BoundaryEvaluation, BoundaryEvaluationExt, with_predicted_limits},
+    transactions,
+};
 use k8s_openapi::jiff::Timestamp;
 
 /// Adds the prediction to a boundary's verdict. `earlier` are the lock's boundaries that precede it by name.
@@ -28,7 +31,7 @@ pub(super) fn predict<'a>(
     {
         let message = format!(
             "write boundary {other:?} uses the same database, and a lock with epochs: Database has one \
-             boundary per database: list all tables in one of them"
+             boundary per database: merge them"
         );
         return BoundaryEvaluation::new(BoundaryVerdict::Invalid, reason::TARGET_SHARED, message);
     }
@@ -39,6 +42,8 @@ pub(super) fn predict<'a>(
         );
         (LimitName::UnclaimedWritesPass, detail)
     });
+    let unchecked = unchecked
+        .or_else(|| transactions::limit(spec).map(|limit| (LimitName::UnclaimedWritesPass, limit.message)));
     with_predicted_limits(evaluation, spec, unchecked.as_slice(), now)
 }
 

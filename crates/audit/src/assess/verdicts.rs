@@ -318,7 +318,8 @@ pub(super) fn assess_boundary(
         let lock = index.locks.get(&(name.0.clone(), boundary.spec.lock_ref.name.as_str().into()));
         let side =
             lock.map_or(LockState::NotFound, |lock| lock_facts(lock.object.as_ref(), boundary, options));
-        if let Some(lock) = lock.and_then(|lock| lock.object.as_ref()) {
+        let parsed_lock = lock.and_then(|lock| lock.object.as_ref());
+        if let Some(lock) = parsed_lock {
             own_findings.extend(ineffective_fields(&lock.spec, &boundary.spec));
         }
         let account = index.accounts.0.get(name);
@@ -327,7 +328,7 @@ pub(super) fn assess_boundary(
             boundary,
             account,
             index.target_shared_with(name, boundary).as_deref(),
-            &side,
+            (parsed_lock, &side),
             options,
         );
         own_findings.extend(rules::boundary::check(&rules::boundary::BoundaryRuleInput {

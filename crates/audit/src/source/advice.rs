@@ -92,7 +92,7 @@ pub(crate) fn is_dependency_file(path: &Path) -> bool {
 pub struct StoreClients(u8);
 
 impl StoreClients {
-    pub(crate) fn named_in(text: &[u8]) -> Self {
+    pub fn named_in(text: &[u8]) -> Self {
         static SEARCH: LazyLock<Option<(AhoCorasick, Vec<Store>)>> = LazyLock::new(|| {
             let all = CLIENTS.iter().flat_map(|(store, names)| names.iter().map(|name| (*name, *store)));
             let (names, stores): (Vec<_>, Vec<_>) = all.unzip();
@@ -104,8 +104,13 @@ impl StoreClients {
         Self(found.fold(0, |all, store| all | (1 << store as u8)))
     }
 
-    pub(crate) const fn and(self, other: Self) -> Self {
+    #[must_use]
+    pub const fn and(self, other: Self) -> Self {
         Self(self.0 | other.0)
+    }
+
+    pub const fn has_mysql_but_not_postgres(self) -> bool {
+        self.has(Store::MySql) && !self.has(Store::Postgres)
     }
 
     const fn has(self, store: Store) -> bool {
@@ -133,8 +138,8 @@ impl StoreClients {
                 "declare coordinator.external.token: Ordered, and pass that token to a Postgres WriteBoundary".to_owned()
             }
             Some(database) => format!(
-                "keep the lock, set coordinator.external.epochs: Database, and guard the tables that it protects \
-                 with sharedTables in a {database} WriteBoundary"
+                "keep the lock, set coordinator.external.epochs: Database, and check its transactions with \
+                 transactions: {{}} in a {database} WriteBoundary"
             ),
             None if self.has(Store::OtherDatabase) || ["MongoDB", "DynamoDB", "SQL Server"].contains(&store) => {
                 "hold a Lease instead, make each write conditional on its epoch, and declare the database as a \

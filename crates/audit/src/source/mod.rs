@@ -38,5 +38,4 @@ pub(crate) use patterns::Wrapper;
 pub use resolve::resolve;
 pub use scan::scan;
 pub(crate) use scan::{FileScan, decode, is_minified};
-pub(crate) use site::CallReference;
-pub use site::{LockSite, SiteDeclaration};
+pub use site::{CallReference, LockSite, SiteDeclaration};

@@ -383,6 +383,23 @@ fn problems_of_shared_tables_and_keys_are_predicted() {
 }
 
 #[test]
+fn checked_transactions_need_an_acceptance_and_a_lock_with_keys() {
+    let checked = || database("b", "a", json!({"transactions": {}}));
+    let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "x", "reason": "r",
+        "expires": "2100-01-01T00:00:00Z"});
+    let accepted = || with_field(checked(), "/spec/riskAcceptance", acceptance.clone());
+    let lease = lock(&json!({"lease": {"name": "a"}}), &["b"]);
+    for (objects, verdict, expected) in [
+        ([keyed_lock(&["b"]), checked()], Verdict::Unproven, "UnclaimedWritesPass: only the transactions"),
+        ([keyed_lock(&["b"]), accepted()], Verdict::Unproven, "not proven yet"),
+        ([lease, accepted()], Verdict::Invalid, "spec.postgres.transactions: requires epochs: Database"),
+    ] {
+        let judged = assess(&objects, None).locks.remove(0).judged;
+        assert!(judged.verdict == verdict && judged.message.contains(expected), "{judged:?}");
+    }
+}
+
+#[test]
 fn two_locks_may_guard_a_table_only_if_both_share_it() {
     let exclusive = json!({"tables": [{"schema": "public", "name": "t"}]});
     let shared = |entry: Value| json!({"sharedTables": [entry]});
