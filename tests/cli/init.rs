@@ -73,7 +73,7 @@ fn each_framework_gets_its_own_few_lines() {
             "implementation(\"dev.fencedlock:fencedlock-spring",
             "shedlock",
         ),
-        ("job.go", go, ("go.mod", ""), "fences.Hold(ctx, \"default/shop\"", "goose_db_version"),
+        ("job.go", go, ("go.mod", ""), "fences.Acquire(ctx, \"default/shop\"", "goose_db_version"),
         (
             "job.ts",
             node,
@@ -85,7 +85,8 @@ fn each_framework_gets_its_own_few_lines() {
         ("job.rs", rust, ("Cargo.toml", ""), "Fence::hold(&mut db, \"default/shop\"", ""),
     ] {
         let project = project(&[(file, code), build_file]);
-        let Generated { documents, instructions } = init(&project, &format!("{file}:2"), CRITICAL).unwrap();
+        let flags = format!("{CRITICAL} --triggers");
+        let Generated { documents, instructions } = init(&project, &format!("{file}:2"), &flags).unwrap();
         let changes = instructions.split_once("Change the code:").unwrap().1.split_once("Then,").unwrap().0;
         let lines = changes.lines().filter(|line| line.starts_with("    ")).count();
         assert!(changes.contains(expected) && !changes.contains('@') && lines <= 5, "{changes}");
@@ -101,6 +102,57 @@ fn each_framework_gets_its_own_few_lines() {
 }
 
 #[test]
+fn the_lines_are_those_of_the_driver_in_the_build_file() {
+    let lib_pq =
+        "require github.com/lib/pq v1.10.9\nrequire github.com/go-sql-driver/mysql v1.9.0 // indirect\n";
+    for (file, build_file, dependencies, expected) in [
+        ("job.go", "go.mod", lib_pq, "fencedsql.Open(\"postgres\""),
+        (
+            "job.go",
+            "go.mod",
+            "github.com/jackc/pgx/v5 v5.7.0\ngithub.com/lib/pq v1.10.9 // indirect",
+            "Open(\"pgx\"",
+        ),
+        ("job.go", "go.mod", "github.com/go-sql-driver/mysql v1.9.0", "fencedmysql.Open("),
+        ("job.ts", "package.json", r#"{"@prisma/client": "7", "pg": "8"}"#, "tx.$executeRawUnsafe(sql)"),
+        ("job.ts", "package.json", r#"{"postgres": "3"}"#, "tx.unsafe(text)"),
+        ("job.ts", "package.json", r#"{"pg": "8"}"#, "LOCK, async () => { WORK }"),
+        ("job.ts", "package.json", r#"{"mysql2": "3"}"#, "connection.rollback()"),
+        ("job.ts", "package.json", r#"{"knex": "3", "mysql2": "3"}"#, "trx.raw(sql)"),
+        ("job.ts", "package.json", r#"{"@prisma/adapter-mariadb": "7"}"#, "No worker library serves"),
+        ("job.py", "requirements.txt", "asyncpg", "async with fences.hold("),
+        ("job.py", "requirements.txt", "psycopg2-binary", "fencedlock.psycopg2.Connection"),
+        ("job.py", "requirements.txt", "PyMySQL", "fencedlock.mysql.install("),
+    ] {
+        let project = project(&[(file, "work()\n"), (build_file, dependencies)]);
+        let instructions = init(&project, &format!("{file}:1"), CRITICAL).unwrap().instructions;
+        assert!(instructions.contains(expected), "{dependencies}: {instructions}");
+    }
+}
+
+#[test]
+fn by_default_transactions_are_checked_and_the_operator_gets_nothing_on_the_application() {
+    for (driver, section, privilege_on_tables) in
+        [("psycopg", "postgres", "owner"), ("mysqlclient", "mysql", "trigger on `")]
+    {
+        let project = project(&[("job.py", PYTHON), ("requirements.txt", driver)]);
+        let Generated { documents, instructions } = init(&project, "job.py:2", CRITICAL).unwrap();
+        let boundary = &documents[1]["spec"];
+        let fields = &boundary[section];
+        assert!(fields["transactions"] == json!({}) && fields["sharedTables"].is_null(), "{boundary}");
+        assert_eq!(boundary["mode"], "Enforce");
+        assert_eq!(boundary["riskAcceptance"]["covers"], json!(["UnclaimedWritesPass"]));
+        assert!(instructions.contains("completion record"), "{instructions}");
+        let sql = fs::read_to_string(project.path("fencedlock-shop/roles.sql")).unwrap();
+        let mut grants = sql.lines().filter(|line| line.contains("grant "));
+        assert!(
+            grants.all(|line| !line.contains(privilege_on_tables) && !line.contains("grant %I")),
+            "{sql}"
+        );
+    }
+}
+
+#[test]
 fn the_risk_of_one_role_is_accepted_only_in_the_name_of_a_given_team() {
     let files = [("job.py", PYTHON)];
     let anonymous = CRITICAL.replace(" --accepted-by shop-team", "");
@@ -109,7 +161,8 @@ fn the_risk_of_one_role_is_accepted_only_in_the_name_of_a_given_team() {
     );
 
     let accepted = project(&files);
-    let boundary = &init(&accepted, "./job.py:2", CRITICAL).unwrap().documents[1]["spec"];
+    let boundary =
+        &init(&accepted, "./job.py:2", &format!("{CRITICAL} --triggers")).unwrap().documents[1]["spec"];
     assert_eq!(boundary["postgres"]["sharedWith"], json!(["shop"]));
     let acceptance = &boundary["riskAcceptance"];
     assert_eq!(
@@ -175,21 +228,44 @@ fn a_mysql_script_lets_the_writer_take_keys() {
 }
 
 #[test]
-fn a_place_without_a_suitable_lock_is_refused_with_the_next_step() {
+fn any_line_is_accepted_and_only_the_calls_of_its_lock_are_declared() {
+    let locker = "package lock\n\nfunc (l *Locker) Lock(ctx context.Context, timeout time.Duration) error {\n\
+        \treturn l.redis.SetNX(ctx, l.key, l.value, timeout).Err()\n}\n";
+    let transfer = "package ledger\n\nfunc transfer(ctx context.Context, source string) {\n\
+        \tlocker := lock.NewLocker(client, source)\n\tlocker.Lock(ctx, config.LockDuration)\n}\n";
     let project = project(&[
         ("job.py", PYTHON),
-        ("plain.py", "pass\n"),
+        ("plain.py", "claim_row(job)\n"),
         ("locks.py", "def take_lock(name):\n    return redis.lock(name, 5)\n"),
         ("uses.py", "take_lock('a')\ntake_lock('b')\n"),
+        ("lock/lock.go", locker),
+        ("transfer.go", transfer),
+    ]);
+    for (source, declared, note) in [
+        ("plain.py:1", None, "finds no lock at plain.py:1"),
+        ("job.py:1", None, "one of these lines: 2."),
+        ("locks.py:2", Some("uses.py#a, uses.py#b"), "the lock of locks.py:2"),
+        ("transfer.go:5", Some("transfer.go#transfer"), "the lock of transfer.go:5"),
+    ] {
+        let Generated { documents, instructions } = init(&project, source, CRITICAL).unwrap();
+        assert_eq!(documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"], json!(declared));
+        assert!(instructions.contains(note), "{source}: {instructions}");
+        fs::remove_dir_all(project.path("fencedlock-shop")).unwrap();
+    }
+}
+
+#[test]
+fn a_missing_place_or_an_unsuitable_lock_is_refused_with_the_next_step() {
+    let project = project(&[
+        ("job.py", PYTHON),
         ("sql.py", "db.execute('select pg_advisory_xact_lock(7)')\n"),
         ("unique.py", "@app.task(base=QueueOnce)\ndef report(): pass\n"),
     ]);
     for (source, expected) in [
         ("job.py", "use FILE:LINE"),
         ("missing.py:2", "Run init in the directory"),
-        ("job.py:1", "Use one of these lines: 2"),
-        ("plain.py:1", "under wrappers"),
-        ("locks.py:2", "for its callers. Use one of them: uses.py:1, uses.py:2"),
+        ("job.py:0", "job.py has 3 lines"),
+        ("job.py:4", "job.py has 3 lines"),
         ("sql.py:1", "needs no fence"),
         ("unique.py:1", "take a lock inside the job"),
     ] {

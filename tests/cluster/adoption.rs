@@ -41,7 +41,7 @@ async fn shop_server(name: &str) -> Server {
 }
 
 /// Runs the command that the audit prints, and the first two steps that `init` prints. Returns the third.
-fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server) -> String {
+fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String {
     let pod = json!({"containers": [{"name": "shop", "image": "shop"}]});
     let labels = json!({"app": "shop"});
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "shop"},
@@ -50,7 +50,9 @@ fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server) -> String {
     let report = shell.run("fencedlock audit .");
     let printed = report.split_once("fencedlock init deployment/NAME --source ").expect(&report).1;
     let source = printed.split_whitespace().next().unwrap();
-    shell.run(&shell.init(&format!("deployment/shop --source {source} {CRITICAL} --accepted-by shop-team")));
+    shell.run(
+        &shell.init(&format!("deployment/shop --source {source} {CRITICAL} --accepted-by shop-team {flags}")),
+    );
     let [database, apply, status] = shell.steps();
     shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
     shell.run(&apply);
@@ -139,7 +141,7 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
         (text(&web, &format!("select count(*) from shop_invoice where month = '{month}'")).await, errors)
     };
 
-    let status = prepare(&shell, &lab, &server);
+    let status = prepare(&shell, &lab, &server, "");
     // The unchanged application keeps working under the guard, and keeps its fault.
     let (invoices, errors) = bill_twice("2027-01").await;
     assert_eq!(invoices, "2", "{errors}");
@@ -206,7 +208,7 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
     let admin_url = server.url("postgres", "shop");
     shell.variables = vec![("FENCEDLOCK_DATABASE_URL", admin_url.clone()), ("ADMIN_URL", admin_url.clone())];
     fs::write(shell.path("job.py"), "import redis\nwith redis.Redis().lock('bill'):\n    pass\n").unwrap();
-    prepare(&shell, &lab, &server);
+    prepare(&shell, &lab, &server, "--triggers");
 
     let page = include_str!("../../docs/shared-tables.md");
     let section = page.split_once("## Give the workers a role of their own").unwrap().1;

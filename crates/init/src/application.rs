@@ -1,5 +1,5 @@
 //! Fences a lock that the application's code already takes. The database issues the epochs, and a worker library
-//! sends the claim.
+//! checks each transaction, or sends the claim to triggers.
 
 use fencedlock_core::{
     api::GuardMode,
@@ -18,7 +18,7 @@ use super::{
     output::GeneratedFiles,
     rbac, schedule,
     source::SourceLock,
-    tables::{Proposal, propose_for_application},
+    tables::{Proposal, propose_for_application, propose_for_transactions},
 };
 
 /// The number of names that a note lists.
@@ -36,6 +36,7 @@ pub(crate) fn plan(
     output.notes.extend(source.declared_by.iter().map(|other| {
         format!("{other} in the project's files already declares this lock: replace it with the new one.")
     }));
+    output.notes.extend(source.not_found.clone());
     let apply = format!("{} apply --filename manifests", choices.kubectl());
     if !lock.is_critical() {
         output.notes.push("An EfficiencyOnly lock needs no fence, so the code stays as it is.".to_owned());
@@ -45,35 +46,29 @@ pub(crate) fn plan(
     }
 
     let framework = Framework::detect(source, choices.database_type);
-    let proposal = propose_for_application(
-        catalogue,
-        choices,
-        exceptions::usual(framework, choices.database_type.dialect()),
-    )?;
+    let proposal = if choices.triggers {
+        let usual = exceptions::usual(framework, choices.database_type.dialect());
+        propose_for_application(catalogue, choices, usual)?
+    } else {
+        propose_for_transactions(catalogue, choices)?
+    };
     if proposal.admits_unclaimed_writes(catalogue) && choices.accepted_by.is_none() {
         return Err(Flag::AcceptedBy.ask(format!(
-            "Role {:?} also writes outside the lock, so a write that has lost its claim is admitted. Which team \
+            "A write of role {:?} that bypasses the worker library, or loses its claim, is admitted. Which team \
              accepts that risk?",
             proposal.writer
         )));
     }
-    let reason_to_observe = reason_to_observe(&proposal, catalogue, choices);
+    let (mode, why_this_mode) = first_mode(&proposal, catalogue, choices);
     let own_name = format!("{name}-fencedlock");
     let boundary = Boundary {
         name: &format!("{name}-db"),
         secret: choices.secret.as_deref().unwrap_or(&own_name),
-        mode: if reason_to_observe.is_some() { GuardMode::Observe } else { GuardMode::Enforce },
+        mode,
         claim_interval: schedule::expected_claim_interval(&facts.workload),
         proposal: &proposal,
     };
-    output.notes.push(reason_to_observe.map_or_else(
-        || {
-            "The boundary starts in mode Enforce: every login that can write here is within sharedWith, so only \
-             former owners are refused. Add each new login that writes to sharedWith."
-                .to_owned()
-        },
-        |reason| format!("The boundary starts in mode Observe, because {reason}."),
-    ));
+    output.notes.push(format!("The boundary starts in mode {mode:?}, because {why_this_mode}."));
     let mut lines = epoch_lines(source);
     lines.extend(database::plan(&lock, &boundary, catalogue, choices, &mut output)?);
     let permissions =
@@ -92,7 +87,7 @@ pub(crate) fn plan(
     );
     if boundary.mode == GuardMode::Enforce {
         output.step(
-            "Change the code, and deploy it. The first write under the lock ends the verdict Unproven.",
+            "Change the code, and deploy it. The first work under the lock ends the verdict Unproven.",
             lock.status_command(choices),
         );
     } else {
@@ -105,9 +100,20 @@ pub(crate) fn plan(
 /// The fields that make the database issue the epochs of an external coordinator.
 fn epoch_lines(source: &SourceLock) -> Vec<String> {
     // ShedLock's tasks have different names.
-    let key = source.name.as_ref().filter(|name| !name.is_empty() && source.library != "ShedLock");
+    let key = source.name.as_ref().filter(|_| source.library != "ShedLock");
     let key = key.map(|name| format!("      key: {}", yaml_quoted(&shorten(name, 256))));
     ["      epochs: Database".to_owned()].into_iter().chain(key).collect()
+}
+
+/// The mode in which the boundary starts, and the reason.
+fn first_mode(proposal: &Proposal, catalogue: Option<&Catalogue>, choices: &Choices) -> (GuardMode, String) {
+    if !proposal.has_triggers() {
+        return (GuardMode::Enforce, "it refuses only the checked transactions of former owners".to_owned());
+    }
+    let is_safe = "every login that can write here is within sharedWith, so only former owners are refused. Add each \
+                   new login that writes to sharedWith";
+    reason_to_observe(proposal, catalogue, choices)
+        .map_or_else(|| (GuardMode::Enforce, is_safe.to_owned()), |reason| (GuardMode::Observe, reason))
 }
 
 /// Why mode Enforce might refuse a write that succeeds today.
@@ -145,8 +151,8 @@ fn add_changes(
 ) {
     let Some(framework) = framework else {
         output.notes.push(format!(
-            "No worker library serves this language with {}. The code has to read a ticket, acquire its lock, take \
-             the key, and set the claim, with the guard's SQL calls.",
+            "No worker library serves this language and driver with {}. The code has to read a ticket, acquire its \
+             lock, take the key, and check each transaction, with the guard's SQL calls.",
             database.boundary_type()
         ));
         return;
@@ -164,6 +170,9 @@ fn add_changes(
         }
     }
     output.notes.extend([
+        "Write a job's completion record, such as its status or its last run, inside the hold, and also when the job \
+         fails. Otherwise a former owner can overwrite its successor's record, and the job runs again."
+            .to_owned(),
         format!(
             "Tests and laptops have no guard. There, and only there, set {}, which keeps the lock and skips the fence.",
             framework.off_setting()

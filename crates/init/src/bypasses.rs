@@ -10,12 +10,8 @@ use super::{dialect::Dialect, tables::Proposal};
 /// The number of tables that a note names.
 const MAX_TABLES: usize = 8;
 
-pub(super) fn notes(
-    catalogue: &Catalogue,
-    proposal: &Proposal,
-    operator: &str,
-    dialect: &Dialect,
-) -> Vec<String> {
+/// The ways around triggers.
+pub(super) fn notes(catalogue: &Catalogue, proposal: &Proposal, dialect: &Dialect) -> Vec<String> {
     let tables: Vec<_> = catalogue.tables.iter().filter(|table| proposal.includes(table)).collect();
     let mut notes = trigger_privileges(catalogue, &tables);
     for role in catalogue.roles.iter().filter(|role| role.can_login && !role.is_administrator) {
@@ -30,13 +26,17 @@ pub(super) fn notes(
              guard. If it runs no migrations, revoke those privileges and run init again."
         ));
     }
-    if catalogue.is_administrator(operator) && dialect.advises_demotion {
-        notes.push(format!(
+    notes
+}
+
+/// The note for an operator that has more privileges than it needs.
+pub(super) fn demotion(catalogue: &Catalogue, operator: &str, dialect: &Dialect) -> Option<String> {
+    (catalogue.is_administrator(operator) && dialect.advises_demotion).then(|| {
+        format!(
             "The operator's role {operator:?} exists, and is an administrator or a member of one. It does not need \
              that: once roles.sql is applied, revoke it."
-        ));
-    }
-    notes
+        )
+    })
 }
 
 /// A note for each role that may create triggers on a PostgreSQL table that it does not own.

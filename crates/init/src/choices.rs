@@ -142,6 +142,8 @@ pub struct Choices {
     pub run_flag: Option<&'static str>,
     pub no_boundary: bool,
     pub database_type: DatabaseType,
+    /// Whether a lock in the code gets triggers instead of checked transactions.
+    pub triggers: bool,
     pub tables: Vec<String>,
     pub writer_role: Option<String>,
     pub shared_with: Vec<String>,

@@ -62,8 +62,10 @@ pub(crate) fn plan(
         DatabaseType::Postgres => roles_sql(role, proposal),
         DatabaseType::MySql => setup_script(lock, boundary, &lines[1..].join("\n"), role)?,
     };
-    // Only with `sharedWith` can a write pass without a claim.
-    if let Some(interval) = claim_interval.filter(|_| !proposal.shared_with.is_empty()) {
+    // Other guards refuse every write without a claim.
+    if let Some(interval) =
+        claim_interval.filter(|_| !proposal.shared_with.is_empty() || !proposal.has_triggers())
+    {
         lines.extend([
             "  # The schedule's longest gap, plus a margin. After this long without a claim, the lock is Unproven.".to_owned(),
             "  # A job that sometimes writes nothing needs a longer value.".to_owned(),
@@ -72,7 +74,7 @@ pub(crate) fn plan(
     }
     let admits_unclaimed_writes = proposal.admits_unclaimed_writes(catalogue);
     if let Some(team) = choices.accepted_by.as_ref().filter(|_| admits_unclaimed_writes) {
-        lines.extend(acceptance_lines(team, &proposal.writer, choices));
+        lines.extend(acceptance_lines(team, proposal, choices));
     }
     let settings =
         format!("namespace={} secret={secret} role={role}\nkube() {{ {}", lock.namespace, choices.kubectl());
@@ -82,16 +84,21 @@ pub(crate) fn plan(
     };
     output.files.push(("roles.sql", sql));
     output.files.push(("database.sh", dialect.script.replacen(SCRIPT_SETTINGS, &settings, 1)));
-    output.notes.extend(notes(proposal));
-    output.notes.extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
-    if let Some(catalogue) = catalogue {
-        output.notes.extend(bypasses::notes(catalogue, proposal, role, dialect));
+    if proposal.has_triggers() {
+        output.notes.extend(trigger_notes(proposal));
+        output.notes.extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
+        output
+            .notes
+            .extend(catalogue.iter().flat_map(|catalogue| bypasses::notes(catalogue, proposal, dialect)));
+        output.notes.push(deletion_policy_note(
+            "admits writes without a claim, and still refuses former owners' claims",
+            "keeps refusing writes until an administrator removes it",
+        ));
+        output.notes.extend(dialect.trigger_notes.iter().map(|&note| note.to_owned()));
+    } else {
+        output.notes.extend(transaction_notes(proposal));
     }
-    output.notes.push(deletion_policy_note(
-        "admits writes without a claim, and still refuses former owners' claims",
-        "keeps refusing writes until an administrator removes it",
-    ));
-    output.notes.extend(dialect.notes.iter().map(|&note| note.to_owned()));
+    output.notes.extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
     output.step(
         format!(
             "As the database's administrator, with {}: apply roles.sql, and store the operator's login in a Secret.",
@@ -125,7 +132,11 @@ fn spec_lines(secret: &str, mode: GuardMode, proposal: &Proposal, dialect: &Dial
     lines.extend(DELETION_POLICY.map(str::to_owned));
     lines.push(format!("  {}:", dialect.section));
     lines.push(format!("    connection: {{secretKeyRef: {{name: {}, key: url}}}}", yaml_quoted(secret)));
-    lines.push(if proposal.is_shared() { "    sharedTables:" } else { "    tables:" }.to_owned());
+    lines.push(String::from(match (proposal.has_triggers(), proposal.is_shared()) {
+        (false, _) => "    transactions: {} # the worker library checks each transaction of a hold",
+        (true, true) => "    sharedTables:",
+        (true, false) => "    tables:",
+    }));
     for (schema, name) in &proposal.tables {
         let excepted = proposal.unguarded.keys().filter(|table| name == WILDCARD && table.0 == *schema);
         let excepted: Vec<_> = excepted.map(|(_, name)| yaml_quoted(name)).collect();
@@ -153,8 +164,12 @@ fn spec_lines(secret: &str, mode: GuardMode, proposal: &Proposal, dialect: &Dial
     lines
 }
 
-fn acceptance_lines(team: &str, writer: &str, choices: &Choices) -> [String; 5] {
-    let reason = format!("The application logs in as {writer} both under the lock and outside it.");
+fn acceptance_lines(team: &str, proposal: &Proposal, choices: &Choices) -> [String; 5] {
+    let reason = if proposal.has_triggers() {
+        format!("The application logs in as {} both under the lock and outside it.", proposal.writer)
+    } else {
+        "Every write under the lock goes through the worker library, which checks its transaction.".to_owned()
+    };
     let expires = choices.now.checked_add(ACCEPTANCE_PERIOD).unwrap_or(choices.now);
     [
         "  riskAcceptance:".to_owned(),
@@ -206,9 +221,21 @@ fn setup_script(
     guard.setup_script(&request).map_err(invalid)
 }
 
-fn roles_sql(operator: &str, Proposal { tables, writer, shared_with, unguarded, .. }: &Proposal) -> String {
+fn roles_sql(operator: &str, proposal: &Proposal) -> String {
+    let triggers =
+        if proposal.has_triggers() { trigger_privileges(operator, proposal) } else { String::new() };
+    sql::render(
+        include_str!("roles.sql"),
+        &[("@operator@", escape_literal(operator)), ("@triggers@", triggers)],
+    )
+}
+
+/// The part of roles.sql that gives the operator privileges on the application's tables.
+fn trigger_privileges(
+    operator: &str,
+    Proposal { tables, writer, shared_with, unguarded, .. }: &Proposal,
+) -> String {
     let values = [
-        ("@operator@", escape_literal(operator)),
         ("@table_owner@", escape_literal(&format!("{operator}_tables"))),
         ("@administrators@", ADMINISTRATORS.trim_end().to_owned()),
         ("@roles@", text_array(shared_with.iter().chain([writer]))),
@@ -217,14 +244,35 @@ fn roles_sql(operator: &str, Proposal { tables, writer, shared_with, unguarded, 
         ("@except_schemas@", text_array(unguarded.keys().map(|(schema, _)| schema))),
         ("@except_names@", text_array(unguarded.keys().map(|(_, name)| name))),
     ];
-    sql::render(include_str!("roles.sql"), &values)
+    sql::render(include_str!("roles_triggers.sql"), &values)
 }
 
 fn text_array<'a>(items: impl Iterator<Item = &'a String>) -> String {
     format!("array[{}]::text[]", items.map(|item| escape_literal(item)).collect::<Vec<_>>().join(", "))
 }
 
-fn notes(proposal: &Proposal) -> Vec<String> {
+fn transaction_notes(Proposal { writer, exempt, .. }: &Proposal) -> Vec<String> {
+    let mut notes = vec![
+        format!(
+            "The workload must log in as role {writer:?}. The worker library checks each transaction of a hold, so \
+             no table gets a trigger, and other writers are not affected."
+        ),
+        "A former owner's checked transactions are refused, but a write that bypasses the library is admitted (limit \
+         UnclaimedWritesPass). spec.riskAcceptance accepts that for a year, and applying it needs the permission \
+         acceptrisk. RiskAccepted with FENCED Partly is the normal result. Only workers with a role of their own can \
+         reach Enforced: for them, pass --triggers."
+            .to_owned(),
+    ];
+    if !exempt.is_empty() {
+        notes.push(format!(
+            "These logins could remove the guard, and are exempted as administrators: {}.",
+            exempt.join(", ")
+        ));
+    }
+    notes
+}
+
+fn trigger_notes(proposal: &Proposal) -> Vec<String> {
     let Proposal { tables, writer, shared_with, exempt, unguarded } = proposal;
     let listed = if tables.iter().any(|(_, name)| name == WILDCARD) {
         "whole schemas".to_owned()
@@ -245,7 +293,8 @@ fn notes(proposal: &Proposal) -> Vec<String> {
         let names: Vec<_> = unguarded.keys().map(|(_, name)| name.as_str()).collect();
         notes.push(format!(
             "These lock, queue and migration tables stay unguarded, and are listed in harmlessWrites: {}. Add any \
-             that you have renamed. A former owner can still write them, for example to enqueue a job.",
+             that you have renamed. A former owner can still write them, for example to enqueue a job. Remove a \
+             table from both lists if it holds a job's completion record.",
             names.join(", ")
         ));
     }

@@ -14,7 +14,8 @@ pub(super) struct Dialect {
     pub(super) script: &'static str,
     /// How the script logs in.
     pub(super) login: &'static str,
-    pub(super) notes: &'static [&'static str],
+    /// What a boundary with tables needs to know.
+    pub(super) trigger_notes: &'static [&'static str],
     /// How the claim of `fencedlock run` reaches the database.
     pub(super) claim_delivery: &'static str,
     /// The schema of a table whose name has none.
@@ -40,7 +41,7 @@ pub(super) const POSTGRES: Dialect = Dialect {
     max_operator_name: 56,
     script: include_str!("database.sh"),
     login: "your URL in FENCEDLOCK_DATABASE_URL",
-    notes: &[],
+    trigger_notes: &[],
     claim_delivery: "libpq reads the claim from PGOPTIONS. JDBC, asyncpg and postgres.js need \
         --claim-in-urls. Behind a pooler, the application must set it: see the manual's page on fencedlock run.",
     default_schema: Some("public"),
@@ -59,7 +60,7 @@ pub(super) const MYSQL: Dialect = Dialect {
     max_operator_name: 32,
     script: include_str!("database_mysql.sh"),
     login: "your mysql command and its login options in MYSQL_CLIENT",
-    notes: &[
+    trigger_notes: &[
         "roles.sql also creates the triggers of mode Observe. With a binary log, the operator can change them \
          only if log_bin_trust_function_creators is 1; otherwise apply the output of fencedlock guard print \
          before you switch to Enforce.",

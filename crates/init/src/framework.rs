@@ -1,4 +1,4 @@
-//! Recognises an application's framework, and lists the lines that make its lock take a fence.
+//! Recognises an application's framework and driver, and lists the lines that make its lock take a fence.
 
 use super::{choices::DatabaseType, source::SourceLock};
 
@@ -35,11 +35,13 @@ const PYTHON_PACKAGE: Line = ("In the Python requirements", "CLONE/clients/pytho
 const PYTHON_HOLD: Line = (AT_CALL, r#"with fences.hold("@lock@", KEY, LOCK):"#);
 const GO_MODULE: Line =
     ("In go.mod, before go mod tidy", "replace fencedlock.dev/clients/go => CLONE/clients/go");
+const NODE_FENCES: &str = "const fences = fencedlock.fences(db);";
+const PRISMA: &str = "prisma";
 
 impl Framework {
     /// Returns `None` if no worker library serves the language with this database.
     pub(super) fn detect(source: &SourceLock, database: DatabaseType) -> Option<Self> {
-        let has_all_libraries = match database {
+        let is_postgres = match database {
             DatabaseType::Postgres => true,
             DatabaseType::MySql => false,
         };
@@ -55,10 +57,10 @@ impl Framework {
             ),
             "go" => Some(Self::Go),
             "rb" | "rake" => Some(Self::Rails),
-            "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" if has_all_libraries => {
-                Some(Self::Node)
+            "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" => {
+                (is_postgres || node_driver(source) != Some(PRISMA)).then_some(Self::Node)
             }
-            "rs" if has_all_libraries => Some(Self::Rust),
+            "rs" if is_postgres => Some(Self::Rust),
             _ => None,
         }
     }
@@ -76,15 +78,20 @@ impl Framework {
     pub(super) fn changes(self, source: &SourceLock, database: DatabaseType, lock: &str) -> CodeChanges {
         let (lines, lock_object) = match self {
             Self::Django | Self::SqlAlchemy | Self::Python => (
-                python_lines(self, database),
-                "your lock, not yet acquired: any object with acquire() and release()",
+                python_lines(self, source, database),
+                "your lock, not yet acquired: an object with acquire() and release(), or a context manager",
             ),
-            Self::SpringBoot | Self::Java => {
-                (java_lines(self, source), "your lock, not yet acquired, as a dev.fencedlock.DistributedLock")
-            }
+            Self::SpringBoot | Self::Java => (
+                java_lines(self, source),
+                "a function that acquires your lock, such as () -> lock.tryLock() ? lock::unlock : null",
+            ),
+            Self::Go if source.library == "Redsync" => (
+                go_lines(source, database),
+                "fencedredsync.Lock(mutex), from fencedlock.dev/clients/go/fencedredsync",
+            ),
             Self::Go => (
                 go_lines(source, database),
-                "your lock, not yet acquired, as a fencedlock.Lock: for Redsync, fencedredsync.Lock(mutex)",
+                "your lock, not yet acquired: fencedlock.LockFuncs(lock, unlock), from fencedlock.dev/clients/go",
             ),
             Self::Rails => (
                 vec![
@@ -94,19 +101,9 @@ impl Framework {
                 "a lambda that runs a block under your lock, such as ->(&work) { redlock.lock!(name, 30_000, &work) }",
             ),
             Self::Node => (
-                vec![
-                    (
-                        "After npm ci && npm pack in CLONE/clients/node, run",
-                        "npm install CLONE/clients/node/fencedlock-@version@.tgz",
-                    ),
-                    (IMPORTS, r#"import * as fencedlock from "fencedlock";"#),
-                    (
-                        "Once, with your pg.Pool, Knex or Sequelize instance",
-                        "const fences = fencedlock.fences(db);",
-                    ),
-                    (AT_CALL, r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#),
-                ],
-                "a function that acquires your lock, such as () => redlock.acquire([name], 30_000)",
+                node_lines(source, database),
+                "a function that acquires your lock, such as () => redlock.acquire([name], 30_000), or for a lock \
+                 that takes a callback { around: (run) => redlock.using([name], 30_000, run) }",
             ),
             Self::Rust => (
                 vec![
@@ -157,7 +154,8 @@ fn first_mentioned(source: &SourceLock, words: &[&'static str]) -> Option<&'stat
     source.files.iter().find_map(|(_, text)| words.iter().copied().find(|word| text.contains(word)))
 }
 
-fn python_lines(framework: Framework, database: DatabaseType) -> Vec<Line> {
+fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseType) -> Vec<Line> {
+    let driver = first_mentioned(source, &["asyncpg", "psycopg2", "psycopg"]);
     let set_up: &[Line] = match (framework, database) {
         (Framework::Django, _) => {
             return vec![
@@ -170,6 +168,23 @@ fn python_lines(framework: Framework, database: DatabaseType) -> Vec<Line> {
         (Framework::SqlAlchemy, _) => &[
             ("With the imports", "import fencedlock.sqlalchemy"),
             ("Directly after create_engine", "fences = fencedlock.sqlalchemy.fences(engine)"),
+        ],
+        (_, DatabaseType::Postgres) if driver == Some("asyncpg") => {
+            return vec![
+                PYTHON_PACKAGE,
+                ("With the imports", "import fencedlock.asyncpg"),
+                ("In the arguments of create_pool", "connection_class=fencedlock.asyncpg.Connection,"),
+                (AT_START, "fences = fencedlock.asyncpg.fences(pool.acquire)"),
+                (AT_CALL, r#"async with fences.hold("@lock@", KEY, LOCK):"#),
+            ];
+        }
+        (_, DatabaseType::Postgres) if driver == Some("psycopg2") => &[
+            ("With the imports", "import contextlib, fencedlock.psycopg2"),
+            (
+                "In your function connect, in the arguments of psycopg2.connect",
+                "connection_factory=fencedlock.psycopg2.Connection,",
+            ),
+            (AT_START, "fences = fencedlock.psycopg2.fences(lambda: contextlib.closing(connect()))"),
         ],
         (_, DatabaseType::Postgres) => &[
             ("With the imports", "import fencedlock.psycopg"),
@@ -254,25 +269,114 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
 }
 
 fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
-    let (import, open) = match (database, first_mentioned(source, &["database/sql", "pgxpool"])) {
-        (DatabaseType::MySql, _) => {
-            (r#""fencedlock.dev/clients/go/fencedmysql""#, "db, fences := fencedmysql.OpenDB(connector)")
-        }
-        (DatabaseType::Postgres, Some("pgxpool")) => {
-            (r#""fencedlock.dev/clients/go/fencedpgx""#, "db := fencedpgx.Wrap(pool); fences := db.Fences()")
+    const SQL: &str = r#""fencedlock.dev/clients/go/fencedsql""#;
+    const OPEN: &str = "Instead of sql.Open";
+    let (import, open) = match (database, first_mentioned(source, &["pgxpool", "lib/pq", "jackc/pgx"])) {
+        (DatabaseType::MySql, _) => (
+            r#""fencedlock.dev/clients/go/fencedmysql""#,
+            (OPEN, r#"db, fences, err := fencedmysql.Open("mysql", dsn)"#),
+        ),
+        (DatabaseType::Postgres, Some("pgxpool")) => (
+            r#""fencedlock.dev/clients/go/fencedpgx""#,
+            (AT_START, "db := fencedpgx.Wrap(pool); fences := db.Fences()"),
+        ),
+        (DatabaseType::Postgres, Some("lib/pq")) => {
+            (SQL, (OPEN, r#"db, fences, err := fencedsql.Open("postgres", url)"#))
         }
         (DatabaseType::Postgres, _) => (
-            r#""fencedlock.dev/clients/go/fencedsql""#,
-            "db, fences := fencedsql.OpenDB(stdlib.GetConnector(*config))",
+            SQL,
+            (
+                "Instead of sql.Open (for a pgxpool.Pool, use fencedpgx.Wrap instead)",
+                r#"db, fences, err := fencedsql.Open("pgx", url)"#,
+            ),
         ),
     };
     vec![
         GO_MODULE,
         ("With the imports", import),
-        (AT_START, open),
+        open,
         (
-            "Instead of acquiring and releasing the lock of @place@, with the inner ctx for every statement",
-            r#"err := fences.Hold(ctx, "@lock@", KEY, LOCK, func(ctx context.Context) error { WORK })"#,
+            "Instead of acquiring the lock of @place@. Pass this ctx to every statement",
+            r#"ctx, release, err := fences.Acquire(ctx, "@lock@", KEY, LOCK)"#,
         ),
+        (
+            "After the check of err, instead of releasing the lock. The function's result must be named err",
+            "defer release(&err)",
+        ),
+    ]
+}
+
+/// The library through which a Node application reaches its database. An ORM hides the driver below it.
+fn node_driver(source: &SourceLock) -> Option<&'static str> {
+    first_mentioned(
+        source,
+        &[PRISMA, "knex", "sequelize", "typeorm", "\"pg\"", "'pg'", "\"postgres\"", "'postgres'"],
+    )
+}
+
+/// Only the queries of node-postgres are fenced automatically. Other drivers need `check` in each transaction.
+fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
+    const WITH_CHECK: &str = "Instead of acquiring and releasing the lock of @place@. Only the writes of this transaction are fenced";
+    const FRAMEWORK: Line =
+        ("Once, with your Knex or Sequelize instance, or TypeORM's DataSource", NODE_FENCES);
+    let (set_up, hold) = match (database, node_driver(source)) {
+        (_, Some(PRISMA)) => (
+            (
+                "Once, with a PrismaClient that has @prisma/adapter-pg",
+                "const fences = fencedlock.fences(prisma);",
+            ),
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => prisma.$transaction((tx) => check((sql) => tx.$executeRawUnsafe(sql), async () => { WORK })));"#,
+            ),
+        ),
+        (DatabaseType::Postgres, Some("\"postgres\"" | "'postgres'")) => (
+            ("Once, with your instance of postgres.js", "const fences = fencedlock.fences(sql);"),
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => sql.begin((tx) => check((text) => tx.unsafe(text), async () => { WORK })));"#,
+            ),
+        ),
+        (DatabaseType::Postgres, _) => (
+            ("Once, with your pg.Pool, Knex or Sequelize instance, or TypeORM's DataSource", NODE_FENCES),
+            (AT_CALL, r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#),
+        ),
+        (DatabaseType::MySql, Some("knex")) => (
+            FRAMEWORK,
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction((trx) => check((sql) => trx.raw(sql), async () => { WORK })));"#,
+            ),
+        ),
+        (DatabaseType::MySql, Some("sequelize")) => (
+            FRAMEWORK,
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction((transaction) => check((sql) => db.query(sql, { transaction }), async () => { WORK })));"#,
+            ),
+        ),
+        (DatabaseType::MySql, Some("typeorm")) => (
+            FRAMEWORK,
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction((manager) => check((sql) => manager.query(sql), async () => { WORK })));"#,
+            ),
+        ),
+        (DatabaseType::MySql, _) => (
+            ("Once, with your pool of mysql2", NODE_FENCES),
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, async ({ check }) => { await connection.beginTransaction(); try { await check((sql) => connection.query(sql), async () => { WORK }); await connection.commit(); } catch (error) { await connection.rollback(); throw error; } });"#,
+            ),
+        ),
+    };
+    vec![
+        (
+            "After npm ci && npm pack in CLONE/clients/node, run",
+            "npm install CLONE/clients/node/fencedlock-@version@.tgz",
+        ),
+        (IMPORTS, r#"import * as fencedlock from "fencedlock";"#),
+        set_up,
+        hold,
     ]
 }

@@ -6,13 +6,23 @@ use fencedlock_store::catalogue::Catalogue;
 
 use super::tables::Proposal;
 
-/// Describes the statements of `roles.sql` for PostgreSQL. Without the catalogue, the owners are unknown.
+/// Describes the statements of `roles.sql` for PostgreSQL.
 pub(super) fn postgres(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogue>) -> Vec<String> {
+    let mut grants = vec![format!("CONNECT and CREATE on the database to {operator:?}")];
+    if proposal.has_triggers() {
+        grants.extend(for_triggers(operator, proposal, catalogue));
+    }
+    grants.push(format!("pg_read_all_stats, or else pg_monitor, and pg_signal_backend to {operator:?}"));
+    grants
+}
+
+/// Without the catalogue, the tables' owners are unknown.
+fn for_triggers(operator: &str, proposal: &Proposal, catalogue: Option<&Catalogue>) -> Vec<String> {
     let applications: BTreeSet<_> = proposal.shared_with.iter().chain([&proposal.writer]).collect();
     let membership =
         |role: &String, purpose: &str| format!("membership in role {role:?} to {operator:?}, {purpose}");
-    let mut grants = vec![format!("CONNECT and CREATE on the database to {operator:?}")];
-    grants.extend(applications.into_iter().map(|role| membership(role, "to test the guard as that role")));
+    let mut grants: Vec<_> =
+        applications.into_iter().map(|role| membership(role, "to test the guard as that role")).collect();
     let new_owner = format!("{operator}_tables");
     let replacement = |owner: &str| {
         format!(
@@ -35,7 +45,6 @@ pub(super) fn postgres(operator: &str, proposal: &Proposal, catalogue: Option<&C
         ));
         grants.push(replacement("each administrator"));
     }
-    grants.push(format!("pg_read_all_stats, or else pg_monitor, and pg_signal_backend to {operator:?}"));
     grants
 }
 

@@ -170,11 +170,17 @@ impl<'a> PlannedLock<'a> {
 
 /// Renders a lock that also declares the calls in the application's code.
 fn with_external_coordinator(head: &LockHead<'_>, source: &SourceLock) -> String {
-    let calls =
-        format!("    {}: {}", SiteDeclaration::ANNOTATION, yaml_quoted(&source.references.join(", ")));
+    let mut head = head.to_string();
+    if !source.references.is_empty() {
+        let calls = yaml_quoted(&source.references.join(", "));
+        head = head.replacen(
+            "\nspec:\n",
+            &format!("\n    {}: {calls}\nspec:\n", SiteDeclaration::ANNOTATION),
+            1,
+        );
+    }
     format!(
-        "{}  coordinator:\n    external:\n      system: {}\n      token: {:?}\n",
-        head.to_string().replacen("\nspec:\n", &format!("\n{calls}\nspec:\n"), 1),
+        "{head}  coordinator:\n    external:\n      system: {}\n      token: {:?}\n",
         yaml_quoted(&shorten(&source.library, 128)),
         source.token
     )

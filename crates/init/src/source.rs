@@ -1,6 +1,7 @@
-//! Finds the lock at `--source FILE:LINE` with the audit, and reads the build files of its project.
+//! Describes the lock at `--source FILE:LINE`, with what the audit finds there, and reads the build files of its project.
 
 use std::{
+    collections::BTreeSet,
     fmt, fs,
     path::{Component, Path, PathBuf},
     str::FromStr,
@@ -10,11 +11,11 @@ use fencedlock_audit::{
     init_command::obstacle,
     manifests::Exclude,
     scan::{ScanError, config::AuditConfig, files, files::ReadOptions, render::RenderOptions},
-    source::{LockSite, Patterns},
+    source::{CallReference, LockSite, Patterns, StoreClients},
 };
-use fencedlock_core::api::TokenKind;
+use fencedlock_core::{api::TokenKind, util::text::plural};
 
-use super::error::InitError;
+use super::{choices::DatabaseType, error::InitError};
 
 /// The files that name a project's framework.
 const BUILD_FILES: &[&str] = &[
@@ -45,7 +46,7 @@ impl FromStr for SourceRef {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parse = |(file, line): (&str, &str)| Some(Self { file: file.into(), line: line.parse().ok()? });
-        text.rsplit_once(':').and_then(parse).ok_or("use FILE:LINE, as fencedlock audit prints it")
+        text.rsplit_once(':').and_then(parse).ok_or("use FILE:LINE, such as app/reports.py:12")
     }
 }
 
@@ -71,33 +72,117 @@ pub struct SourceLock {
     pub(super) references: Vec<String>,
     /// The places of its other calls.
     pub(super) other_calls: Vec<String>,
+    /// The note for a place at which the audit finds no lock.
+    pub(super) not_found: Option<String>,
     /// The name and lower-case text of the source file and of the build files above it, the nearest first.
     pub files: Vec<(String, String)>,
 }
 
+impl SourceLock {
+    /// The database that the project's files suggest: MySQL if they name only its drivers.
+    pub fn database_type(&self) -> DatabaseType {
+        let clients = self.files.iter().map(|(_, text)| StoreClients::named_in(text.as_bytes()));
+        let is_mysql = clients.fold(StoreClients::default(), StoreClients::and).has_mysql_but_not_postgres();
+        if is_mysql { DatabaseType::MySql } else { DatabaseType::Postgres }
+    }
+}
+
+/// Accepts any line of a file. What the audit finds there only adds the lock's name, library and other calls.
 pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
-    let canonical = fs::canonicalize(&place.file).map_err(|error| {
-        InitError::Invalid(format!(
-            "--source: {}: {error}. Run init in the directory in which the audit ran",
-            place.file.display()
-        ))
-    })?;
+    let canonical = check_place(place)?;
     let directories = project_directories(&place.file);
     let (sites, internals) = find_sites(directories.last().copied().unwrap_or_else(|| Path::new(".")))
         .map_err(|error| InitError::Invalid(error.to_string()))?;
     let is_in_file =
         |site: &&LockSite| fs::canonicalize(&*site.place.file).is_ok_and(|file| file == canonical);
-    let in_file: Vec<_> = sites.iter().filter(is_in_file).collect();
-    let site = in_file.iter().find(|site| site.place.line == place.line);
-    let site = *site.ok_or_else(|| {
-        let call = internals.iter().filter(|call| call.place.line == place.line).find(is_in_file);
-        call.and_then(|call| inside_helper(place, call, &sites)).unwrap_or_else(|| no_lock(place, &in_file))
-    })?;
-    if let Some(obstacle) = obstacle(site) {
+    let is_here = |site: &&LockSite| site.place.line == place.line && is_in_file(site);
+    let unknown = SourceLock {
+        place: place.clone(),
+        name: None,
+        library: "the application's own lock".to_owned(),
+        token: TokenKind::None,
+        wrapper: None,
+        declared_by: None,
+        references: Vec::new(),
+        other_calls: Vec::new(),
+        not_found: None,
+        files: read_files(&place.file, &directories),
+    };
+    if let Some(site) = sites.iter().find(is_here) {
+        let others = same_lock(site, &sites, &directories);
+        return Ok(SourceLock {
+            name: site.name.clone().filter(|name| !name.is_empty()),
+            wrapper: site.wrapper.clone(),
+            other_calls: others
+                .iter()
+                .map(|other| format!("{}:{}", other.place.file, other.place.line))
+                .collect(),
+            ..with_calls(unknown, site, others.iter().copied().chain([site]), &sites)?
+        });
+    }
+    // A hold in a helper fences all of its callers.
+    let in_helper = internals.iter().filter(is_here).find_map(|call| {
+        let callers: Vec<_> = sites.iter().filter(|site| site.helpers.contains(&call.own)).collect();
+        (!callers.is_empty()).then_some((call, callers))
+    });
+    if let Some((call, callers)) = in_helper {
+        return with_calls(unknown, call, callers.into_iter(), &sites);
+    }
+    Ok(SourceLock { not_found: Some(not_found(place, sites.iter().filter(is_in_file))), ..unknown })
+}
+
+/// Returns the file's canonical path, if the file has the line.
+fn check_place(place: &SourceRef) -> Result<PathBuf, InitError> {
+    let file = place.file.display();
+    let unreadable = |error| {
+        InitError::Invalid(format!("--source: {file}: {error}. Run init in the directory of the project"))
+    };
+    let lines = String::from_utf8_lossy(&fs::read(&place.file).map_err(unreadable)?).lines().count();
+    if !(1..=lines).contains(&(place.line as usize)) {
         return Err(InitError::Invalid(format!(
-            "--source: the lock at {place} is not fenced this way, because {obstacle}"
+            "--source: {file} has {}: name the one that takes the lock",
+            plural(lines, "line")
         )));
     }
+    fs::canonicalize(&place.file).map_err(unreadable)
+}
+
+/// Adds the library of `site`, and the declaration of `calls`.
+fn with_calls<'a>(
+    lock: SourceLock,
+    site: &LockSite,
+    calls: impl Iterator<Item = &'a LockSite>,
+    all: &[LockSite],
+) -> Result<SourceLock, InitError> {
+    if let Some(obstacle) = obstacle(site) {
+        return Err(InitError::Invalid(format!(
+            "--source: the lock at {} is not fenced this way, because {obstacle}",
+            lock.place
+        )));
+    }
+    let references: BTreeSet<_> = calls.map(|call| reference(call, all)).collect();
+    Ok(SourceLock {
+        library: site.api.library.to_string(),
+        token: site.api.token,
+        declared_by: site.declared_by.as_ref().map(ToString::to_string),
+        references: references.into_iter().collect(),
+        ..lock
+    })
+}
+
+/// The entry of the annotation that declares a call. A call's label is merely its first argument, which may be a
+/// duration. Unless that is the lock's name, the function is a better name, if it takes no other lock.
+fn reference(site: &LockSite, all: &[LockSite]) -> String {
+    let is_other_lock = |other: &LockSite| {
+        other.own.file == site.own.file && other.own.function == site.own.function && other.key != site.key
+    };
+    let by_function =
+        site.own.label != site.name && site.own.function.is_some() && !all.iter().any(is_other_lock);
+    CallReference { label: site.own.label.clone().filter(|_| !by_function), ..site.own.clone() }.to_string()
+}
+
+/// The other calls that take the lock of `site`.
+fn same_lock<'a>(site: &LockSite, sites: &'a [LockSite], directories: &[&Path]) -> Vec<&'a LockSite> {
     let module = directories.iter().find(|directory| has_build_file(directory));
     let module = module.and_then(|directory| fs::canonicalize(directory).ok());
     let is_in_module = |other: &LockSite| {
@@ -111,24 +196,7 @@ pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
         let has_same_provider = &*site.api.store == "ShedLock" && is_in_module(other);
         other.place != site.place && other.api.store == site.api.store && (has_same_name || has_same_provider)
     };
-    let others: Vec<_> = sites.iter().filter(is_same_lock).collect();
-    let mut references: Vec<_> = others.iter().chain([&site]).map(|site| site.reference()).collect();
-    references.sort();
-    references.dedup();
-    Ok(SourceLock {
-        place: place.clone(),
-        name: site.name.clone(),
-        library: site.api.library.to_string(),
-        token: site.api.token,
-        wrapper: site.wrapper.clone(),
-        declared_by: site.declared_by.as_ref().map(ToString::to_string),
-        references,
-        other_calls: others
-            .iter()
-            .map(|other| format!("{}:{}", other.place.file, other.place.line))
-            .collect(),
-        files: read_files(&place.file, &directories),
-    })
+    sites.iter().filter(is_same_lock).collect()
 }
 
 /// The directories from a file's own up to its project's. That is the repository's root, or else the current
@@ -170,27 +238,19 @@ fn find_sites(root: &Path) -> Result<(Vec<LockSite>, Vec<LockSite>), ScanError> 
     Ok((survey.sites, survey.internals))
 }
 
-/// Names the sites that take their lock through a call in a helper, if there are any.
-fn inside_helper(place: &SourceRef, call: &LockSite, sites: &[LockSite]) -> Option<InitError> {
-    let callers = sites.iter().filter(|site| site.helpers.contains(&call.own));
-    let callers: Vec<_> = callers.map(|site| format!("{}:{}", site.place.file, site.place.line)).collect();
-    (!callers.is_empty()).then(|| {
-        InitError::Invalid(format!(
-            "--source: {place} is inside a helper that takes the lock for its callers. Use one of them: {}",
-            callers.join(", ")
-        ))
-    })
-}
-
-fn no_lock(place: &SourceRef, in_file: &[&LockSite]) -> InitError {
-    let lines: Vec<_> = in_file.iter().map(|site| site.place.line.to_string()).collect();
-    let next_step = if lines.is_empty() {
-        "If the file takes one through your own function, list that under wrappers in .fencedlock.yaml"
-            .to_owned()
+fn not_found<'a>(place: &SourceRef, in_file: impl Iterator<Item = &'a LockSite>) -> String {
+    let lines: Vec<_> = in_file.map(|site| site.place.line.to_string()).collect();
+    let others = if lines.is_empty() {
+        String::new()
     } else {
-        format!("Use one of these lines: {}", lines.join(", "))
+        format!(
+            " If you meant one that it finds, run init again with one of these lines: {}.",
+            lines.join(", ")
+        )
     };
-    InitError::Invalid(format!("--source: the audit finds no lock at {place}. {next_step}"))
+    format!(
+        "The audit finds no lock at {place}, so find the lock's other calls yourself: each needs the same change.{others}"
+    )
 }
 
 fn read_files(source: &Path, directories: &[&Path]) -> Vec<(String, String)> {
@@ -198,6 +258,9 @@ fn read_files(source: &Path, directories: &[&Path]) -> Vec<(String, String)> {
         directories.iter().flat_map(|directory| BUILD_FILES.iter().map(|name| directory.join(name)));
     let read = |path: PathBuf| {
         let text = String::from_utf8_lossy(&fs::read(&path).ok()?).to_ascii_lowercase();
+        // go.mod also lists the drivers of other modules.
+        let text =
+            text.split_inclusive('\n').filter(|line| !line.contains("// indirect")).collect::<String>();
         Some((path.file_name()?.to_string_lossy().into_owned(), text))
     };
     [source.to_owned()]

@@ -17,8 +17,9 @@ pub(super) const WILDCARD: &str = "*";
 /// The schema and name of a table.
 type TableName = (String, String);
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Proposal {
+    /// The tables that get triggers. Without any, the workers check their transactions.
     pub(super) tables: BTreeSet<TableName>,
     /// The tables that the writer may write without a guard, each with the reason.
     pub(super) unguarded: BTreeMap<TableName, &'static str>,
@@ -29,6 +30,10 @@ pub(super) struct Proposal {
 }
 
 impl Proposal {
+    pub(super) fn has_triggers(&self) -> bool {
+        !self.tables.is_empty()
+    }
+
     /// Whether the tables have to be declared as `sharedTables`.
     pub(super) fn is_shared(&self) -> bool {
         !self.shared_with.is_empty() || self.tables.iter().any(|(_, name)| name == WILDCARD)
@@ -50,12 +55,24 @@ impl Proposal {
                 self.shared_with.contains(role) || catalogue.tables.iter().any(owns)
             })
         };
-        self.shared_with.contains(&self.writer) || catalogue.is_some_and(in_catalogue)
+        !self.has_triggers() || self.shared_with.contains(&self.writer) || catalogue.is_some_and(in_catalogue)
     }
 }
 
 fn name_of(table: &Table) -> TableName {
     (table.schema.clone(), table.name.clone())
+}
+
+/// Proposes the roles of a boundary with checked transactions, which has no tables.
+pub(super) fn propose_for_transactions(
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+) -> Result<Proposal, InitError> {
+    let (writer, exempt) = match catalogue {
+        Some(catalogue) => (writer(catalogue, choices)?.name.clone(), administrators(catalogue, choices)),
+        None => (chosen_writer(choices)?, Vec::new()),
+    };
+    Ok(Proposal { writer, exempt, ..Proposal::default() })
 }
 
 /// Like [`propose`], for an application that also writes outside its lock, and whose migrations add tables.
@@ -140,7 +157,7 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
                 choices.database_type.boundary_type()
             )));
         }
-        let writer = choices.writer_role.clone().ok_or_else(|| Flag::WriterRole.ask(WRITER_QUESTION))?;
+        let writer = chosen_writer(choices)?;
         return Ok(Proposal { tables, unguarded: BTreeMap::new(), writer, shared_with, exempt: Vec::new() });
     };
     let writer = writer(catalogue, choices)?;
@@ -153,8 +170,7 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
              give the application another role"
         )));
     }
-    let exempt =
-        catalogue.administrators.iter().filter(|user| **user != choices.operator_role).cloned().collect();
+    let exempt = administrators(catalogue, choices);
     let mut proposal =
         Proposal { tables, unguarded: BTreeMap::new(), writer: writer.name.clone(), shared_with, exempt };
     if proposal.tables.is_empty() {
@@ -180,6 +196,14 @@ pub(super) fn propose(catalogue: Option<&Catalogue>, choices: &Choices) -> Resul
 
 const TABLE_QUESTION: &str = "Which tables does the workload write, as SCHEMA.NAME separated by commas?";
 const WRITER_QUESTION: &str = "As which database role or user does the workload log in?";
+
+fn chosen_writer(choices: &Choices) -> Result<String, InitError> {
+    choices.writer_role.clone().ok_or_else(|| Flag::WriterRole.ask(WRITER_QUESTION))
+}
+
+fn administrators(catalogue: &Catalogue, choices: &Choices) -> Vec<String> {
+    catalogue.administrators.iter().filter(|user| **user != choices.operator_role).cloned().collect()
+}
 
 fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = &'a Role> {
     catalogue

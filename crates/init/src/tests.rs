@@ -27,6 +27,7 @@ fn no_choices() -> Choices {
         run_flag: None,
         no_boundary: false,
         database_type: DatabaseType::Postgres,
+        triggers: false,
         tables: Vec::new(),
         writer_role: None,
         shared_with: Vec::new(),

@@ -49,7 +49,7 @@ pub(crate) struct Args {
     /// The name of the FencedLock (default: that of the Lease, or of the workload)
     #[arg(long, value_name = "NAME")]
     lock: Option<String>,
-    /// Fence the lock that the workload's code takes at this place, as fencedlock audit prints it
+    /// Fence the lock that the workload's code takes at this place, whether or not fencedlock audit finds it
     #[arg(long, value_name = "FILE:LINE")]
     #[arg(conflicts_with_all = ["lease", "no_boundary", "wrap", "container", "entrypoint", "image", "claim_in_urls", "no_pgoptions"])]
     pub(super) source: Option<SourceRef>,
@@ -79,9 +79,14 @@ pub(crate) struct Args {
     #[command(flatten, next_help_heading = COMMAND)]
     claim: ClaimDeliveryArgs,
 
-    /// The type of the boundary; MySQL includes MariaDB (default: that of FENCEDLOCK_DATABASE_URL, or Postgres)
+    /// The type of the boundary; MySQL includes MariaDB (default: that of FENCEDLOCK_DATABASE_URL, or with --source
+    /// of the project's driver, or Postgres)
     #[arg(long, value_name = "TYPE", ignore_case = true, help_heading = DATABASE)]
     pub(super) database_type: Option<DatabaseType>,
+    /// With --source, guard the tables with triggers, instead of letting the library check each transaction.
+    /// --table and --shared-with imply this
+    #[arg(long, requires = "source", help_heading = DATABASE)]
+    triggers: bool,
     /// The tables to guard, separated by commas; SCHEMA.* is a whole schema (default: all that the writer role
     /// may write)
     #[arg(long, value_name = "SCHEMA.NAME", value_delimiter = ',', help_heading = DATABASE)]
@@ -120,6 +125,7 @@ impl Args {
             run_flag: self.claim.flag(),
             no_boundary: self.no_boundary,
             database_type,
+            triggers: self.triggers || !self.table.is_empty() || !self.shared_with.is_empty(),
             tables: self.table.clone(),
             writer_role: self.writer_role.clone(),
             shared_with: self.shared_with.clone(),

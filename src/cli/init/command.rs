@@ -14,8 +14,9 @@ use crate::cli::{
 };
 
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    let mut choices = args.choices(database_type(args)?);
     let source = args.source.as_ref().map(source::read).transpose()?;
+    let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
+    let mut choices = args.choices(database_type(args)?.unwrap_or(by_default));
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
     facts.source = source;
@@ -43,9 +44,9 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
 }
 
 /// The type that the URL or the flag names. They must agree.
-fn database_type(args: &Args) -> Result<DatabaseType, Failure> {
+fn database_type(args: &Args) -> Result<Option<DatabaseType>, Failure> {
     let Some(access) = args.database.optional() else {
-        return Ok(args.database_type.unwrap_or(DatabaseType::Postgres));
+        return Ok(args.database_type);
     };
     let Some(of_url) = manual_guards::type_of(&access).and_then(DatabaseType::of) else {
         return Err(Failure::Other(
@@ -58,7 +59,7 @@ fn database_type(args: &Args) -> Result<DatabaseType, Failure> {
             of_url.boundary_type()
         )));
     }
-    Ok(of_url)
+    Ok(Some(of_url))
 }
 
 async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Failure> {

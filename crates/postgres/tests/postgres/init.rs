@@ -145,7 +145,7 @@ async fn an_existing_lock_starts_enforcing_only_if_no_login_could_be_refused() {
         grant insert on other.shared, other.flyway_schema_history to shop; grant insert on all tables in schema public to shop;
         grant select on orders to reader; create view recent as select * from orders; grant insert on recent to editors";
     admin.batch_execute(schema).await.unwrap();
-    let flags = "--source job.py:1 --accepted-by team --operator-role op";
+    let flags = "--source job.py:1 --triggers --accepted-by team --operator-role op";
 
     let (spec, sql, checklist) = init(Some(&url), flags).unwrap();
     let except = ["SequelizeMeta", "shedlock", "solid_queue_jobs"];
