@@ -39,7 +39,7 @@ fn shared(db: &Db, mut table: Value, shared_with: &[&str]) -> Value {
     spec
 }
 
-fn keyed_lock() -> Value {
+pub fn keyed_lock() -> Value {
     let external =
         json!({"system": "Redis", "token": "RandomOwnerId", "epochs": "Database", "key": "report:{id}"});
     let mut lock = critical_lock();
@@ -47,7 +47,7 @@ fn keyed_lock() -> Value {
     lock
 }
 
-async fn start(lab: &Lab, db: &Db, lock: Value, boundary: Value) -> RunningOperator {
+pub async fn start(lab: &Lab, db: &Db, lock: Value, boundary: Value) -> RunningOperator {
     lab.share_secret(db).await;
     let operator = lab.operator_with_defaults().await;
     lab.declare_spec("a", lock).await;
@@ -70,7 +70,7 @@ async fn key_owner(lab: &Lab, db: &Db, key: &str) -> Client {
     db.session_with_claim(&text(&app, &take).await).await
 }
 
-async fn until_status(lab: &Lab, reason: &str, fenced: Fenced) -> FencedLock {
+pub async fn until_status(lab: &Lab, reason: &str, fenced: Fenced) -> FencedLock {
     let what = format!("{reason}, fenced: {fenced}");
     lab.until("a", &what, |s| s.reason.as_deref() == Some(reason) && s.fenced == Some(fenced)).await
 }
@@ -154,7 +154,7 @@ async fn one_role_that_owns_and_writes_is_partly_fenced() {
 }
 
 /// Repeats a command until its output contains a text, and returns that output.
-async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
+pub async fn until_printed(lab: &Lab, args: &[&str], expected: &str) -> String {
     eventually(expected, async || {
         let output = lab.fencedlock(args);
         if output.contains(expected) { Ok(output) } else { Err(output) }

@@ -19,6 +19,7 @@ mod bad_input;
 mod boundaries;
 mod browser;
 mod chart;
+mod checked_transactions;
 mod clients;
 mod cluster_components;
 mod compat;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::{postgres::critical_lock, recover::recover, revoke::revoke, worker::WorkerProcess};
 
-async fn start(lab: &Lab, server: &Server, lock: Value, boundary: &Value) -> RunningOperator {
+pub async fn start(lab: &Lab, server: &Server, lock: Value, boundary: &Value) -> RunningOperator {
     let secret = json!({"metadata": {"name": "mysql"}, "stringData": {"url": server.url("fencedlock"), "password": "fencedlock"}});
     let secrets = Api::<Secret>::namespaced(lab.admin.clone(), &lab.namespace);
     secrets.create(&PostParams::default(), &serde_json::from_value(secret).unwrap()).await.unwrap();
