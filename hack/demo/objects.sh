@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# The demo's third story: a controller behind a boundary of type ServiceAccount. Sourced by stories.sh, whose functions it uses.
+# The demo's fourth story: a controller behind a boundary of type ServiceAccount. Sourced by stories.sh, whose functions it uses.
 
 # A pod that no kubelet starts, and a kubeconfig with a token that is bound to it, as the kubelet would project it: bound NAMESPACE ACCOUNT POD
 bound() {
@@ -36,7 +36,7 @@ until_last() {
 
 # The story.
 objects() {
-  step "Third story: a Kubernetes controller without fencing logic. One boundary fences every API write of its ServiceAccount"
+  step "Fourth story: a Kubernetes controller without fencing logic. One boundary fences every API write of its ServiceAccount"
   note "Helm values:     guard.writers: [{serviceAccount: demo/web-controller, lock: demo/web-controller}]"
   note "WriteBoundary:   {type: ServiceAccount, mode: Enforce, serviceAccount: {name: web-controller}}"
   kubectl apply -f hack/demo/writers.yaml -f hack/demo/controller.yaml > /dev/null

@@ -22,21 +22,20 @@ show_reports() {
   printf '\n$ psql -c "%s"\n' "$query"
   sql --field-separator=' | ' -P tuples_only=off -P footer=off -c "$query"
 }
-# usage: report_worker NAME REPORT [FILE]
-report_worker() {
-  start "$work/$1.log" env DATABASE_URL="postgresql://report_worker:report_worker@127.0.0.1:$port/ledger" REDIS_PORT="$redis_port" \
-    hack/demo/report-worker.sh "$@"
+# usage: key_worker ROLE KIND NAME ID [FILE]
+key_worker() {
+  start "$work/$3.log" env DATABASE_URL="postgresql://$1:$1@127.0.0.1:$port/ledger" REDIS_PORT="$redis_port" hack/demo/key-worker.sh "${@:2}"
 }
-# Runs a worker to its end. usage: rebuild NAME REPORT
+# Runs a worker to its end. usage: rebuild ROLE KIND NAME ID
 rebuild() {
-  report_worker "$@"
-  wait "${pids[-1]}" || { cat "$work/$1.log" >&2; exit 1; }
-  note "$1: $(cat "$work/$1.log"), and committed its write"
+  key_worker "$@"
+  wait "${pids[-1]}" || { cat "$work/$3.log" >&2; exit 1; }
+  note "$3: $(cat "$work/$3.log"), and committed its write"
 }
 
 # The story.
 reports() {
-  local redis_port web_tier stalled
+  local web_tier stalled
   step "Second story: a Redis lock per report (SET NX PX), and a table that the web tier writes too"
   note "FencedLock:      coordinator.external: {system: Redis, token: RandomOwnerId, epochs: Database, key: 'report:{id}'}"
   note "WriteBoundary:   {sharedTables: [{schema: public, name: reports, keyColumn: id}], writerRoles: [report_worker], sharedWith: [web]}"
@@ -58,16 +57,16 @@ SQL
   until_true "Redis to start" is_redis_ready
   note "The web tier counts views of report 42, ten times a second. It has no lock and no claim."
 
-  step "worker-c locks report 42, takes its fence with fencedlock.take_key, and stalls. Report 7 is not affected"
-  report_worker worker-c 42 "$work/worker-c.go"
+  step "worker-c locks report 42, takes its fence with fencedlock.take_checked, and stalls. Report 7 is not affected"
+  key_worker report_worker report worker-c 42 "$work/worker-c.go"
   stalled=${pids[-1]}
   until_logged worker-c holds
   note "worker-c: $(cat "$work/worker-c.log")"
-  rebuild worker-d 7
+  rebuild report_worker report worker-d 7
   show_reports
 
   step "The Redis lock expires. worker-e acquires it, and rebuilds report 42"
-  rebuild worker-e 42
+  rebuild report_worker report worker-e 42
   show_reports
 
   step "worker-c resumes, unaware that its lock has expired"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # The demo's stories: a real control plane and a real PostgreSQL server, the operator under the chart's ServiceAccount, the examples, and two
-# workers that take and lose a lock; then a Redis lock per key on a shared table; then two replicas of a controller whose ServiceAccount is
-# fenced. Ends by itself; KEEP=1 leaves it up until Ctrl-C. Started by `make demo`, after first.sh has built everything.
+# workers that take and lose a lock; then a Redis lock per key on a shared table, and one with checked transactions; then two
+# replicas of a controller whose ServiceAccount is fenced. Ends by itself; KEEP=1 leaves it up until Ctrl-C.
+# Started by `make demo`, after first.sh has built everything.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=hack/lib.sh
@@ -83,6 +84,8 @@ until_logged() {
 
 # shellcheck source=hack/demo/reports.sh
 . hack/demo/reports.sh
+# shellcheck source=hack/demo/invoices.sh
+. hack/demo/invoices.sh
 # shellcheck source=hack/demo/objects.sh
 . hack/demo/objects.sh
 # shellcheck source=hack/demo/controlplane.sh
@@ -194,6 +197,7 @@ printf '\n$ kubectl get events --field-selector reason=WritesRefused\n'
 kubectl get events --field-selector reason=WritesRefused -o custom-columns=TYPE:.type,REASON:.reason,OBJECT:.involvedObject.name,MESSAGE:.message
 
 reports
+invoices
 objects
 
 step "Summary: which locks are protected, and why the others are not"
