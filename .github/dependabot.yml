@@ -11,9 +11,9 @@ updates:
     schedule: {interval: monthly}
     groups:
       actions: {patterns: ["*"]}
-  # These modules must agree on every version.
+  # These modules must agree on every version. clients/go is not listed, because it requires the oldest versions that work.
   - package-ecosystem: gomod
-    directories: [/benches/peer, /clients/go, /examples/clients/go, /hack/tools]
+    directories: [/benches/peer, /examples/clients/go, /hack/tools]
     schedule: {interval: monthly}
     groups:
       go: {patterns: ["*"]}

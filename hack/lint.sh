@@ -31,7 +31,7 @@ python3 hack/site/links.py
 unformatted=$(sources '*.go' | xargs gofmt -l)
 [ -z "$unformatted" ] || { echo "lint: gofmt: $unformatted" >&2; exit 1; }
 # These share one compiled client-go only while all their versions agree. Each further copy takes minutes.
-conflicts=$(awk '/^\t/ { print $1, $2 }' {benches/peer,clients/go,examples/clients/go,hack/tools}/go.mod | sort -u | cut -d ' ' -f 1 | uniq -d | xargs)
+conflicts=$(awk '/^\t/ { print $1, $2 }' {benches/peer,examples/clients/go,hack/tools}/go.mod | sort -u | cut -d ' ' -f 1 | uniq -d | xargs)
 [ -z "$conflicts" ] || { echo "lint: use the same version in all Go modules that import client-go: $conflicts" >&2; exit 1; }
 for module in $(sources go.mod | xargs dirname); do
   # A module without sources only pins a version.
