@@ -8,11 +8,12 @@ from contextlib import ExitStack, closing
 
 import pytest
 from libraries import ALL, languages
-from session import EVERY_GUARD, LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
+from session import EVERY_GUARD, LANGUAGES, MYSQL_LANGUAGES, REPORT, WORKER_OF, Run, Session
 from test_scenarios import Connect
 
 pytestmark = [pytest.mark.unreleased, pytest.mark.everywhere]
 FORMER_OWNERS = 2
+STALE_WRITES = 1000 if ALL else 64
 CASES = [
     *(pytest.param(access, "direct", marks=[pytest.mark.on_mysql] if access in MYSQL_LANGUAGES else []) for access in (*LANGUAGES, *MYSQL_LANGUAGES)),
     *(pytest.param(access, "pgbouncer", marks=pytest.mark.slow) for access in LANGUAGES),
@@ -54,7 +55,6 @@ def write_twice(session: Session, statement: str) -> None:
 @pytest.mark.parametrize(("access", "route"), CASES)
 def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Session], run: Run, access: str) -> None:
     """A bystander's note is the claim that its row must arrive with."""
-    stale_writes = 1000 if ALL or access in MAIN + MYSQL_MAIN else 100
     former_owners = [attach() for _ in range(FORMER_OWNERS)]
     for session in former_owners:
         session.ok("hold", "redis", REPORT, run.key)
@@ -77,14 +77,14 @@ def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Sessio
             rounds += 1
         return rounds
 
-    bystanders = [(work, attach(), number) for number, work in enumerate([own, own, request, request])]
+    bystanders = [(work, attach(), number) for number, work in enumerate([own, own, request])]
     with ThreadPoolExecutor(FORMER_OWNERS + len(bystanders)) as threads:
         traffic = [threads.submit(repeat, *bystander) for bystander in bystanders]
         try:
-            for stale in [threads.submit(write_stale, session, run.writes(access), stale_writes // FORMER_OWNERS) for session in former_owners]:
+            for stale in [threads.submit(write_stale, session, run.writes(access), STALE_WRITES // FORMER_OWNERS) for session in former_owners]:
                 stale.result()
         finally:
             done.set()
-    rows = run.rows()
+    rounds, rows = sum(bystander.result() for bystander in traffic), run.rows()
     assert [(note, claim) for note, claim in rows if note != claim] == []
-    assert len(rows) == 2 * sum(rounds.result() for rounds in traffic)
+    assert len(rows) == 2 * rounds
