@@ -15,8 +15,8 @@ from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_M
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "core: `make test` runs it with every integration, and also with the released libraries")
-    config.addinivalue_line("markers", "everywhere: `make test` runs it with every integration")
+    config.addinivalue_line("markers", "core: like `everywhere`, and `make test` also runs it with the released libraries")
+    config.addinivalue_line("markers", "everywhere: `make test` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "unreleased: it runs only with the current libraries")
     config.addinivalue_line("markers", "released: it runs only with released libraries")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
@@ -30,7 +30,7 @@ def parameter(item: pytest.Item, name: str) -> str | None:
 
 
 def is_selected(item: pytest.Item) -> bool:
-    """The rule of README.md. A test that names its integrations runs with all of those."""
+    """The rule of README.md. A value that a test names itself is no variation."""
     marks = {mark.name for mark in item.iter_markers()}
     access, route, is_checked = parameter(item, "access"), parameter(item, "route"), parameter(item, "guard") == "checked"
     if (is_checked and "triggers" in marks) or (route == "pgbouncer" and access in MYSQL_LANGUAGES) or ("released" in marks and not RELEASE):
@@ -41,11 +41,14 @@ def is_selected(item: pytest.Item) -> bool:
         return not marks & {"unreleased", "slow"}
     if ALL or "slow" in marks:
         return ALL
-    is_named = any("access" in mark.args[0] for mark in item.iter_markers("parametrize"))
-    is_first = access is None or is_named or access in MAIN + MYSQL_MAIN
-    if is_checked and route == "pgbouncer":
-        return is_first and "core" in marks
-    return is_first or bool(marks & {"core", "everywhere"})
+    named = {name for mark in item.iter_markers("parametrize") for name in ("access", "route", "guard") if name in mark.args[0]}
+    variations = {
+        "access": access not in (None, *MAIN, *MYSQL_MAIN),
+        "route": route == "pgbouncer",
+        "guard": is_checked and item.path.name in ("test_scenarios.py", "test_mysql.py"),
+    }
+    count = sum(is_varied for name, is_varied in variations.items() if name not in named)
+    return count <= (1 if marks & {"core", "everywhere"} else 0)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

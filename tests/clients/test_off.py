@@ -175,10 +175,10 @@ def test_a_guard_without_triggers_fails_the_hold(connect: Open, run: Run, access
     assert message("off_refused", lock=REPORT) in worker.expect("error", "hold", "redis", REPORT, run.key)
 
 
-@pytest.mark.parametrize("database", ["observed", "opened"])
-def test_a_guard_that_does_not_enforce_allows_the_hold(open_off: Open, run: Run, database: str) -> None:
-    worker = open_off(database)
-    worker.ok("hold", "redis", f"test/{database}", run.key)
+@pytest.mark.parametrize("name", ["observed", "opened"])
+def test_a_guard_that_does_not_enforce_allows_the_hold(open_off: Open, run: Run, name: str) -> None:
+    worker = open_off(name)
+    worker.ok("hold", "redis", f"test/{name}", run.key)
     worker.ok("exec", run.insert("admitted"))
     assert (count(worker, run), run.is_locked()) == (1, True)
 

@@ -8,16 +8,22 @@ from contextlib import ExitStack, closing
 
 import pytest
 from libraries import ALL, languages
-from session import EVERY_GUARD, LANGUAGES, MYSQL_LANGUAGES, REPORT, WORKER_OF, Run, Session
+from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER_OF, Run, Session
 from test_scenarios import Connect
 
-pytestmark = [pytest.mark.unreleased, pytest.mark.everywhere]
+pytestmark = pytest.mark.unreleased
 FORMER_OWNERS = 2
 STALE_WRITES = 1000 if ALL else 64
-CASES = [
-    *(pytest.param(access, "direct", marks=[pytest.mark.on_mysql] if access in MYSQL_LANGUAGES else []) for access in (*LANGUAGES, *MYSQL_LANGUAGES)),
-    *(pytest.param(access, "pgbouncer", marks=pytest.mark.slow) for access in LANGUAGES),
-]
+
+
+def case(access: str, route: str, guard: str) -> object:
+    """By default, triggers get only the first integrations. The rows record their claims on both kinds of guard."""
+    is_slow = route == "pgbouncer" or (guard == "triggers" and access not in MAIN + MYSQL_MAIN)
+    return pytest.param(access, route, guard, marks=[pytest.mark.slow] * is_slow + [pytest.mark.on_mysql] * (access in MYSQL_LANGUAGES))
+
+
+ROUTES = [*itertools.product([*LANGUAGES, *MYSQL_LANGUAGES], ["direct"]), *itertools.product(LANGUAGES, ["pgbouncer"])]
+CASES = [case(access, route, guard) for access, route in ROUTES for guard in ["triggers", "checked"]]
 
 
 @pytest.fixture
@@ -51,8 +57,7 @@ def write_twice(session: Session, statement: str) -> None:
     session.ok("commit")
 
 
-@pytest.mark.parametrize("guard", EVERY_GUARD)
-@pytest.mark.parametrize(("access", "route"), CASES)
+@pytest.mark.parametrize(("access", "route", "guard"), CASES)
 def test_no_stale_write_lands_and_no_bystander_fails(attach: Callable[[], Session], run: Run, access: str) -> None:
     """A bystander's note is the claim that its row must arrive with."""
     former_owners = [attach() for _ in range(FORMER_OWNERS)]
