@@ -136,6 +136,9 @@ func literal(claims string) string {
 	return fmt.Sprintf("x'%x'", claims)
 }
 
+// PrepareFailed allows for a deadlock on a table's metadata, which rolls the transaction back.
+func (s *session) PrepareFailed() { s.open.entered, s.open.isIntact = "", false }
+
 // Reset does not rely on the driver to either keep or remove a claim.
 func (s *session) Reset() { s.isKnown = s.isKnown && s.variable == "" }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"fencedlock.dev/clients/go/internal/transaction"
 )
 
 // effects describes SQL text that a checked transaction can contain.
@@ -29,7 +31,7 @@ var (
 
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.
 func effectsOf(query string) (found effects, _ error) {
-	for _, statement := range strings.Split(codeOf(query), ";") {
+	for _, statement := range strings.Split(codeOf(transaction.Abridge(query)), ";") {
 		statement = setStatement.ReplaceAllString(strings.TrimSpace(statement), "")
 		if statement == "" {
 			continue

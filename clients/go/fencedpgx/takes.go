@@ -59,7 +59,9 @@ func (t *takes) begin(ctx context.Context) (pgx.Tx, error) {
 		return pooled(ctx)
 	}
 	spare := func(ctx context.Context) (pgx.Tx, error) { return t.beginSpare(ctx, config) }
-	return pool.Borrow(ctx, bounded.Stat().AcquiredConns() >= config.MaxConns, pooled, spare)
+	// pgx closes the connection if this fails.
+	giveBack := func(late pgx.Tx) { _ = late.Rollback(context.WithoutCancel(ctx)) }
+	return pool.Borrow(ctx, bounded.Stat().AcquiredConns() >= config.MaxConns, pooled, spare, giveBack)
 }
 
 func (t *takes) beginSpare(ctx context.Context, config *pgxpool.Config) (pgx.Tx, error) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 
 	fencedlock "fencedlock.dev/clients/go"
 	"fencedlock.dev/clients/go/internal/hold"
@@ -32,7 +33,7 @@ func OpenDB(inner driver.Connector) (*sql.DB, *fencedlock.Fences) {
 	}
 	var database hold.Database
 	db := sqldriver.OpenDB(inner, func(conn sqldriver.Conn) sqldriver.Session {
-		return &session{conn, postgres.Transaction{Database: &database}}
+		return &session{conn: conn, open: postgres.Transaction{Database: &database}}
 	})
 	return db.Pool, fencedlock.New(func(ctx context.Context, statement string, args ...any) (value string, err error) {
 		err = db.Borrow(ctx, func(conn *sql.Conn) error {
@@ -58,11 +59,14 @@ func Unwrap(driverConn any) any { return sqldriver.Unwrap(driverConn) }
 type session struct {
 	conn sqldriver.Conn
 	open postgres.Transaction
+	// hasSeenBegin is true if SQL text may have begun a transaction that is still open.
+	hasSeenBegin bool
 }
 
 // Claim opens a transaction in autocommit mode, which its result ends.
 func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTransaction bool) (sqldriver.Finish, error) {
 	if holds.Claims() == "" {
+		s.hasSeenBegin = s.hasSeenBegin || postgres.IsBegin(query)
 		return nil, nil
 	}
 	if inTransaction {
@@ -93,6 +97,17 @@ func (s *session) Claim(ctx context.Context, holds hold.Set, query string, inTra
 }
 
 func (s *session) begin(ctx context.Context) (driver.Tx, error) {
+	// The statement's commit would end that transaction too.
+	if s.hasSeenBegin {
+		err := s.runner(ctx)("savepoint fencedlock_check; release savepoint fencedlock_check")
+		if err == nil {
+			return nil, errors.New("fencedlock: a hold cannot fence a transaction that SQL text has begun: use the driver's transaction API")
+		}
+		if postgres.State(err) != postgres.NoTransaction {
+			return nil, err
+		}
+		s.hasSeenBegin = false
+	}
 	tx, err := s.conn.BeginTx(ctx, driver.TxOptions{})
 	// lib/pq asks for READ WRITE, which a standby rejects.
 	if postgres.State(err) == postgres.NotSupported {
@@ -126,5 +141,7 @@ func (s *session) Rollback(tx driver.Tx) error {
 }
 
 func (*session) Begin(driver.TxOptions) {}
+
+func (*session) PrepareFailed() {}
 
 func (*session) Reset() {}

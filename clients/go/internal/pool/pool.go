@@ -17,15 +17,11 @@ const (
 	borrowTimeout = 100 * time.Millisecond
 )
 
-// Borrow returns a connection of the application's pool if that has one to give, and otherwise a spare one.
-func Borrow[Conn any](ctx context.Context, isExhausted bool, pooled, spare func(context.Context) (Conn, error)) (Conn, error) {
+// Borrow returns a connection of the application's pool if that has one to give, and otherwise a spare one. giveBack gets one that came too late.
+func Borrow[Conn any](ctx context.Context, isExhausted bool, pooled, spare func(context.Context) (Conn, error), giveBack func(Conn)) (Conn, error) {
 	if !isExhausted {
-		brief, cancel := context.WithTimeout(ctx, borrowTimeout)
-		defer cancel()
-		// A driver's own deadline can pass just before the context's.
-		deadline, _ := brief.Deadline()
-		if conn, err := pooled(brief); err == nil || time.Now().Before(deadline) {
-			return conn, err
+		if got := briefly(ctx, pooled, giveBack); got != nil {
+			return got.conn, got.err
 		}
 	}
 	conn, err := spare(ctx)
@@ -35,4 +31,31 @@ func Borrow[Conn any](ctx context.Context, isExhausted bool, pooled, spare func(
 	slog.WarnContext(ctx, "fencedlock: a take waits for the exhausted pool, because it got no other connection. "+
 		"If holds begin inside transactions, raise the server's connection limit", "error", err)
 	return pooled(ctx)
+}
+
+type result[Conn any] struct {
+	conn Conn
+	err  error
+}
+
+// briefly returns nil after borrowTimeout. It lets get finish, because cancelling it would destroy a connection that is merely slow.
+func briefly[Conn any](ctx context.Context, get func(context.Context) (Conn, error), giveBack func(Conn)) *result[Conn] {
+	results, abandoned := make(chan *result[Conn]), make(chan struct{})
+	defer close(abandoned)
+	go func() {
+		conn, err := get(ctx)
+		select {
+		case results <- &result[Conn]{conn, err}:
+		case <-abandoned:
+			if err == nil {
+				giveBack(conn)
+			}
+		}
+	}()
+	select {
+	case got := <-results:
+		return got
+	case <-time.After(borrowTimeout):
+		return nil
+	}
 }

@@ -40,6 +40,7 @@ const (
 	FenceMoved        = "FL004"
 	NoSchema          = "3F000"
 	NoFunction        = "42883"
+	NoTransaction     = "25P01"
 	FailedTransaction = "25P02"
 	NotSupported      = "0A000"
 )

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"fencedlock.dev/clients/go/internal/hold"
 	"fencedlock.dev/clients/go/internal/transaction"
@@ -13,20 +14,24 @@ import (
 const blank = `(?:\s+|--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+)*/)*`
 
 var (
-	transactionControl = regexp.MustCompile(
-		`(?i)^` + blank + `(begin|start|end)\b|(^|;)` + blank + `((commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)|(commit|abort|rollback)\b[^;]*;\s*\S)`)
+	transactionControl = regexp.MustCompile(`(?i)^` + blank + `(begin|start|end)\b|(^|;)` + blank + `(commit|abort|rollback)(\s+(work|transaction))?\s*(;|$)`)
 	// These are the endings that transactionControl allows: a rollback to a savepoint, and AND CHAIN.
 	ending        = regexp.MustCompile(`(?i)(^|;)` + blank + `(commit|abort|rollback)\b`)
 	chainedCommit = regexp.MustCompile(`(?i)(^|;)\s*commit\b`)
+	afterEnding   = regexp.MustCompile(`(?i)(^|;)\s*(commit|abort|rollback|end)\b[^;]*;[\s;]*[^\s;]`)
 	// These commit too. END also closes the body of a function.
 	otherCommit      = regexp.MustCompile(`(?i)(^|;)\s*(end|prepare\s+transaction)\b`)
-	atomicBody       = regexp.MustCompile(`(?is)\bbegin\s+atomic\b.*?;\s*end\b`)
+	atomicBody       = regexp.MustCompile(`(?is)\bbegin\s+atomic\b(\s*|.*?;\s*)end\b`)
 	precedesSnapshot = regexp.MustCompile(`(?i)^\s*(set|reset|show|lock|savepoint|release|rollback|abort)\b`)
 	maintenance      = regexp.MustCompile(`(?i)^` + blank + `(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*$`)
+	begin            = regexp.MustCompile(`(?i)^` + blank + `(begin|start)\b`)
 	copyIn           = regexp.MustCompile(`(?is)^` + blank + `copy\b.*\bstdin\b`)
 	write            = regexp.MustCompile(`(?i)(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s`)
 	special          = regexp.MustCompile(`[^A-Za-z0-9_./=@-]`)
 )
+
+// IsBegin reports whether query begins a transaction.
+func IsBegin(query string) bool { return begin.MatchString(query) }
 
 // IsCopyIn reports whether query is COPY FROM STDIN.
 func IsCopyIn(query string) bool { return copyIn.MatchString(query) }
@@ -48,17 +53,15 @@ type Transaction struct {
 func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) error) (err error) {
 	var codes []string
 	for _, query := range queries {
-		code := codeOf(query)
-		if maintenance.MatchString(code) {
-			continue
+		if code := codeOf(transaction.Abridge(query)); !maintenance.MatchString(code) {
+			codes = append(codes, code)
 		}
-		if transactionControl.MatchString(code) || holds.IsChecked() && commitsUnchecked(code, len(queries) > 1) {
-			return errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
-		}
-		codes = append(codes, code)
 	}
 	if codes == nil {
 		return nil
+	}
+	if dropsClaims(codes, holds.IsChecked()) {
+		return errors.New("fencedlock: BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
 	}
 	holds.MarkUsed()
 	claims := holds.Claims()
@@ -77,9 +80,10 @@ func (t *Transaction) Before(holds hold.Set, queries []string, run func(string) 
 	return err
 }
 
-// commitsUnchecked finds the other ways to commit writes before their check. No check fits between the queries of a batch.
-func commitsUnchecked(code string, isInBatch bool) bool {
-	return otherCommit.MatchString(atomicBody.ReplaceAllString(code, "")) || isInBatch && chainedCommit.MatchString(code)
+// dropsClaims reports whether a write could run without its claims, or commit before their check. Nothing fits between the queries of a batch.
+func dropsClaims(codes []string, isChecked bool) bool {
+	all := atomicBody.ReplaceAllString(strings.Join(codes, ";"), "")
+	return slices.ContainsFunc(codes, transactionControl.MatchString) || afterEnding.MatchString(all) || isChecked && otherCommit.MatchString(all)
 }
 
 // BeforeCommit gives the server the claims of all holds of the transaction, and has it check them, unless that has happened.

@@ -33,6 +33,8 @@ type Session interface {
 	// Commit ends a transaction in which those holds took part.
 	Commit(ctx context.Context, tx driver.Tx, holds hold.Set) error
 	Rollback(tx driver.Tx) error
+	// PrepareFailed follows an error that no Finish sees.
+	PrepareFailed()
 	// Reset precedes the connection's next use from the pool.
 	Reset()
 }

@@ -45,7 +45,7 @@ func (db DB) borrowOnce(ctx context.Context, use func(*sql.Conn) error) (err err
 	if stats := db.Pool.Stats(); stats.MaxOpenConnections == 0 {
 		conn, err = db.Pool.Conn(ctx)
 	} else {
-		conn, err = pool.Borrow(ctx, stats.InUse >= stats.MaxOpenConnections, db.Pool.Conn, db.spare.Conn)
+		conn, err = pool.Borrow(ctx, stats.InUse >= stats.MaxOpenConnections, db.Pool.Conn, db.spare.Conn, func(late *sql.Conn) { late.Close() })
 	}
 	if err != nil {
 		return err

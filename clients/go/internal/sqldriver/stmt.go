@@ -15,6 +15,7 @@ func (c *conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, e
 	}
 	inner, err := c.inner.PrepareContext(ctx, query)
 	if err != nil {
+		c.session.PrepareFailed()
 		return nil, err
 	}
 	wrapped := stmt{inner, c, query}

@@ -50,4 +50,6 @@ func (unfenced) Rollback(tx driver.Tx) error { return tx.Rollback() }
 
 func (unfenced) Begin(driver.TxOptions) {}
 
+func (unfenced) PrepareFailed() {}
+
 func (unfenced) Reset() {}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -15,21 +14,6 @@ import (
 )
 
 // These tests need a guard without triggers.
-
-func (f fixture) fails(err error, text string) {
-	f.Helper()
-	if err == nil || !strings.Contains(err.Error(), text) {
-		f.Fatalf("expected an error with %q, got %v", text, err)
-	}
-}
-
-// staleHold runs work as a former owner.
-func (f fixture) staleHold(work func(context.Context) error) error {
-	return f.hold(func(ctx context.Context) error {
-		f.takeOver()
-		return work(ctx)
-	})
-}
 
 func (f fixture) openPool(url string) database {
 	db, _, closePool, err := openers[access](url, "1")
@@ -181,24 +165,30 @@ func TestCheckedMySQLTransactionThatADeadlockHasEndedBeginsAgain(t *testing.T) {
 	f.equal(f.rows(), 0)
 }
 
-func (f fixture) conn() *sql.Conn {
-	conn, err := f.sqlDB().Conn(f.ctx)
-	f.ok(err)
-	f.Cleanup(func() { conn.Close() })
-	return conn
+// The driver prepares each statement that has arguments.
+func TestCheckedMySQLTransactionThatAFailedPrepareHasEndedBeginsAgain(t *testing.T) {
+	f := setUp(t, "3")
+	a, b := "a"+f.key, "b"+f.key
+	f.ok(runOn(f.plain)("create table " + a + " (n int); create table " + b + " (n int)"))
+	f.is(f.hold(func(ctx context.Context) error {
+		return f.db.transaction(ctx, func(tx database) error {
+			f.ok(exec(ctx, tx, "select * from "+b))
+			drop, result := "drop table "+a+", "+b, make(chan error, 1)
+			go func() { result <- runOn(f.plain)(drop) }()
+			f.eventually("select count(*) from information_schema.processlist where state like '%metadata lock' and info = '" + drop + "'")
+			_, err := tx.do(ctx, []string{"bind", "select * from " + a + " where n = ?", "1"})
+			f.fails(err, "Deadlock")
+			f.ok(<-result)
+			f.takeOver()
+			return exec(ctx, tx, f.insert())
+		})
+	}), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 0)
 }
 
 func TestCheckedMySQLLeavesATransactionOfSQLTextOpen(t *testing.T) {
-	f := setUp(t, "3")
-	db := sqlDatabase{f.conn()}
-	for _, begin := range []string{"begin", "set autocommit = 0"} {
-		f.ok(f.hold(func(ctx context.Context) error { return exec(ctx, db, "select 1") }))
-		f.ok(exec(f.ctx, db, begin))
-		f.ok(exec(f.ctx, db, f.insert()))
-		f.fails(f.hold(func(ctx context.Context) error { return exec(ctx, db, f.insert()) }), "transaction API")
-		f.ok(exec(f.ctx, db, "rollback"))
-		f.equal(f.rows(), 0)
-	}
+	leavesOpen(setUp(t, "3"), "begin")
+	leavesOpen(setUp(t, "3"), "set autocommit = 0")
 }
 
 func TestCheckedMySQLSnapshotDependsOnTheTransactionsOwnLevel(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/lib/pq"
 
@@ -65,6 +66,45 @@ func TestAnyTransactionKeepsItsClaimInAnotherHoldsContext(t *testing.T) {
 			})
 		})
 	}), fencedlock.ErrLostOwnership)
+	f.equal(f.rows(), 0)
+}
+
+// Without a trigger's claim or a check, the last statement would land.
+func TestPgxRejectsStatementsThatFollowTheEndOfTheirTransaction(t *testing.T) {
+	f := setUp(t, "3")
+	f.ok(f.staleHold(func(ctx context.Context) error {
+		for _, queries := range [][]string{
+			{"commit and chain", f.insert(), "commit and chain"},
+			{"savepoint a", "rollback to a", f.insert()},
+		} {
+			var batch pgx.Batch
+			for _, query := range queries {
+				batch.Queue(query)
+			}
+			f.fails(f.db.(pgxDatabase).db.SendBatch(ctx, &batch).Close(), "transaction API")
+		}
+		f.fails(exec(ctx, f.db, "select 1; end; "+f.insert()), "transaction API")
+		return nil
+	}))
+	f.equal(f.rows(), 0)
+}
+
+func TestStdlibLeavesATransactionOfSQLTextOpen(t *testing.T) { leavesOpen(setUp(t, "3"), "begin") }
+
+func TestPqLeavesATransactionOfSQLTextOpen(t *testing.T) {
+	leavesOpen(setUp(t, "3"), "/* tag */ start transaction")
+}
+
+func leavesOpen(f fixture, begin string) {
+	db := sqlDatabase{f.conn()}
+	read := func(ctx context.Context) error { return exec(ctx, db, "select 1") }
+	f.ok(exec(f.ctx, db, "begin"))
+	f.ok(exec(f.ctx, db, "rollback"))
+	f.ok(f.hold(read))
+	f.ok(exec(f.ctx, db, begin))
+	f.ok(exec(f.ctx, db, f.insert()))
+	f.fails(f.hold(func(ctx context.Context) error { return exec(ctx, db, f.insert()) }), "transaction API")
+	f.ok(exec(f.ctx, db, "rollback"))
 	f.equal(f.rows(), 0)
 }
 

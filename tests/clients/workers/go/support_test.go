@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,4 +99,34 @@ func (f fixture) hold(work func(context.Context) error) error {
 func (f fixture) takeOver() {
 	f.Helper()
 	f.ok(f.hold(func(context.Context) error { return nil }))
+}
+
+func (f fixture) fails(err error, text string) {
+	f.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		f.Fatalf("expected an error with %q, got %v", text, err)
+	}
+}
+
+// staleHold runs work as a former owner.
+func (f fixture) staleHold(work func(context.Context) error) error {
+	return f.hold(func(ctx context.Context) error {
+		f.takeOver()
+		return work(ctx)
+	})
+}
+
+func (f fixture) conn() *sql.Conn {
+	conn, err := f.sqlDB().Conn(f.ctx)
+	f.ok(err)
+	f.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// eventually repeats a query until its value is true.
+func (f fixture) eventually(query string) {
+	f.Helper()
+	for isTrue := false; !isTrue; time.Sleep(10 * time.Millisecond) {
+		f.ok(f.plain.QueryRowContext(f.ctx, query).Scan(&isTrue))
+	}
 }
