@@ -33,10 +33,14 @@ unformatted=$(sources '*.go' | xargs gofmt -l)
 # These share one compiled client-go only while all their versions agree. Each further copy takes minutes.
 conflicts=$(awk '/^\t/ { print $1, $2 }' {benches/peer,examples/clients/go,hack/tools}/go.mod | sort -u | cut -d ' ' -f 1 | uniq -d | xargs)
 [ -z "$conflicts" ] || { echo "lint: use the same version in all Go modules that import client-go: $conflicts" >&2; exit 1; }
-for module in $(sources go.mod | xargs dirname); do
+for module in $(sources go.mod | xargs dirname | grep --invert-match --line-regexp clients/go); do
   # A module without sources only pins a version.
   [ -z "$(find "$module" -name '*.go')" ] || quiet_go -C "$module" vet ./...
 done
+# The library requires the oldest versions that work. So it is checked from the modules that use it, whose versions are compiled already.
+quiet_go -C examples/clients/go vet fencedlock.dev/clients/go/lease
+mapfile -t packages < <(find clients/go -name lease -prune -o -name '*.go' -printf 'fencedlock.dev/%h\n' | sort -u)
+quiet_go -C tests/clients/workers/go vet "${packages[@]}"
 
 hack/build-clients.sh lint
 .cache/clients/lint/bin/typos --format brief
