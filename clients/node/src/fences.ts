@@ -45,12 +45,8 @@ export interface Fences {
    * @throws LostOwnership if `work` fails because a write was refused.
    * @throws the lock's error if it cannot be released, but only if `work` succeeded and a transaction that it used is still open, or from a CallbackLock.
    */
-  hold<T, Args extends unknown[] = unknown[]>(
-    name: string,
-    key: Key,
-    lock: Acquire<Lock | Unlock> | CallbackLock<Args>,
-    work: (hold: Hold, ...args: Args) => Awaitable<T>,
-  ): Promise<T>;
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- TypeScript cannot infer what `around` passes to its callback
+  hold<T>(name: string, key: Key, lock: Acquire<Lock | Unlock> | CallbackLock, work: (hold: Hold, ...args: any[]) => Awaitable<T>): Promise<T>;
   /** Like `hold`, but presents the lock's token to the fence. A CallbackLock passes the token to its callback. */
   holdOrdered<T>(name: string, lock: Acquire<OrderedLock> | CallbackLock<[OrderedLock["token"]]>, work: (hold: Hold) => Awaitable<T>): Promise<T>;
   /** Like the function `withClaim`, but also for a database that needs `check`. */
@@ -108,7 +104,7 @@ export function fences(database: Database, options: Options = {}): Fences {
       if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
         throw new TypeError(`the key of ${name} must be a string or an integer, not ${typeof key === "number" ? key : typeof key}`);
       }
-      return hold(name, String(key), lock, () => protocol.prepareKey(name, String(key)), work as Work<ReturnType<typeof work>>);
+      return hold(name, String(key), lock, () => protocol.prepareKey(name, String(key)), work);
     },
     holdOrdered: (name, lock, work) => hold(name, "", lock, () => protocol.prepareOrdered(name), work),
     withClaim: (claim, work) => addClaim({ claim, needsCheck }, (active) => work({ claim, check: checkFor(access, active) })),

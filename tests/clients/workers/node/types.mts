@@ -29,7 +29,7 @@ export async function check(sql: Sql, pool: MySqlPool, using: Using, unlock: () 
   const connection = await pool.getConnection();
   const one: number = await fences(pool).hold("prod/report", 7, async () => unlock, (hold) => hold.check((text) => connection.query(text), () => 1));
   await fences(sql, { requireCheck: true }).hold("prod/report", 7, { around: (run) => using(run) }, (hold) => sql.begin((tx) => hold.check((text) => tx.unsafe(text))));
-  const isAborted: boolean = await fences(sql).hold("prod/report", 7, { around: using }, (_, signal: AbortSignal) => signal.aborted);
+  const isAborted: boolean = await fences(sql).hold("prod/report", 7, { around: (run) => using(run) }, (_, signal: AbortSignal) => signal.aborted);
 
   // @ts-expect-error: the function must return its query.
   await fences(sql).withClaim("prod/report=1@pod", (claim) => claim.check(() => {}));
