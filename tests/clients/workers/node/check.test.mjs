@@ -12,6 +12,7 @@ import { sharedTurn, underTraffic } from "./traffic.mjs";
 const url = process.env.DATABASE_URL;
 const isMySql = url.startsWith("mysql:");
 const isChecked = process.env.GUARD === "checked";
+const STALE_WRITES = process.env.CLIENTS_ALL ? 1000 : 80;
 const REPORT = "test/report";
 const free = () => () => {};
 
@@ -63,13 +64,13 @@ test("the defect twin: without check, a former owner's write lands, and the hold
   assert.equal(await hold((held) => checkedWrite(held, "owner").then(() => 7), { requireCheck: true }), 7);
 });
 
-test("none of 1,000 stale writes lands under traffic, and no bystander fails or gets another's claim", async () => {
+test(`none of ${STALE_WRITES} stale writes lands under traffic, and no bystander fails or gets another's claim`, async () => {
   stack = await open(5);
   const own = (number) => () => hold((held) => sharedTurn().then(() => checkedWrite(held, held.claim)), {}, `${key}-${number}`);
   const request = () => stack.transaction((transaction) => sharedTurn().then(() => insert("", transaction)));
   const read = async () => await (stack.read?.() ?? insert(""));
   async function writeStale(held) {
-    for (let count = 0; count < 125; count++) await assert.rejects(sharedTurn().then(() => checkedWrite(held, "stale")), isLostOwnership);
+    for (let count = 0; count < STALE_WRITES / 8; count++) await assert.rejects(sharedTurn().then(() => checkedWrite(held, "stale")), isLostOwnership);
   }
   await hold(async (held) => {
     await takeOver();

@@ -454,8 +454,8 @@ test("a lock with a callback can neither hide a refusal, repeat the work, nor ch
 });
 
 test("a lock with a callback passes an ordered token", async () => {
-  const [[token]] = await outside("select nextval('tokens')");
-  assert.match(await fences(pool).holdOrdered("test/ordered", { around: (run) => run(token) }, ({ claim }) => claim), new RegExp(`^test/ordered=${token}@`));
+  const [[token, epoch]] = await outside("select nextval('tokens'), fencedlock.floor('test/ordered') + currval('tokens')");
+  assert.match(await fences(pool).holdOrdered("test/ordered", { around: (run) => run(token) }, ({ claim }) => claim), new RegExp(`^test/ordered=${epoch}@`));
 });
 
 test("with requireCheck, a hold fails unless a statement has carried its claim", async () => {
