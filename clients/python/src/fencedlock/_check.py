@@ -9,6 +9,19 @@ from ._errors import FencingError, LostOwnership
 
 Execute = Callable[[str], object]
 
+_WITH_EARLIER_CLAIMS = """(select string_agg(distinct claim, chr(10))
+  from unnest(string_to_array(concat(current_setting('fencedlock.claim', true), chr(10), {}), chr(10))) claim where claim <> '')"""
+# The claims that are older than every snapshot that the session has or will have.
+_FRESH = "cast(@fencedlock_fresh_claim as binary)"
+_IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {_FRESH}, x'0a')) > 0"
+# A savepoint raises this number only if its transaction has used a table.
+_SAVEPOINTS = """(select variable_value + 0 from /*M! information_schema.session_status */ /*!80000 performance_schema.session_status */
+ where variable_name = 'Handler_savepoint')"""
+_COUNT_SAVEPOINTS = f"{_sql.MYSQL_ASK_FRESH} = if(left(({_sql.MYSQL_ISOLATION}), 4) = 'READ' or {{}}, null, coalesce({_SAVEPOINTS}, -1))"
+_MARK_FRESH_OR_FAIL = f"""set @fencedlock_fresh_claim = (
+  select if(@fencedlock_savepoints is null, {_FRESH}, substring_index(concat_ws(x'0a', {{}}, {_FRESH}), x'0a', 256))
+  union all select null from dual where @fencedlock_savepoints is not null and not (@fencedlock_savepoints <=> {_SAVEPOINTS}))"""
+
 
 async def check(execute: Execute, work: Callable[[], object] | None, own: tuple[_claims.Scope, ...], is_mysql: bool) -> object:
     """`own` has the scopes of the hold, which the caller's context may lack."""
@@ -19,29 +32,49 @@ async def check(execute: Execute, work: Callable[[], object] | None, own: tuple[
     _claims.carry(*own)
     if is_mysql:
         return await _check_mysql(execute, work, claims)
+    every = _WITH_EARLIER_CLAIMS.format(_sql.literal(claims))
     with _sql.refusals():
-        await resolve(execute(_sql.ENTER % _sql.literal(claims) if _sql.checked(claims) else _sql.set_claim(claims)))
+        await resolve(execute(_sql.ENTER % every if _sql.checked(claims) else f"select set_config('fencedlock.claim', {every}, true)"))
         return await resolve(work()) if work else None
 
 
 async def _check_mysql(execute: Execute, work: Callable[[], object] | None, claims: str) -> object:
-    """The claim's variable outlives the transaction, so it is removed after the work. The lock of `enter` stays."""
-    is_sent = False
+    """The claim's variable outlives the transaction, so the claims are removed from it after the work. The lock of `enter` stays."""
+    # Those of a surrounding check stay.
+    remove = f"set @fencedlock_claim = nullif(left(@fencedlock_claim, length(@fencedlock_claim) - {len(claims.encode()) + 1}), '')"
+    has_entered = False
     try:
         with _sql.refusals():
-            await resolve(execute((_sql.MYSQL_ENTER if _sql.checked(claims) else "set @fencedlock_claim = {}").format(_sql.mysql_literal(claims))))
-            is_sent = True
+            await resolve(execute(f"set @fencedlock_claim = concat_ws(x'0a', @fencedlock_claim, {_sql.mysql_literal(claims)})"))
+            if checked := _sql.checked(claims):
+                await _require_fresh_snapshot(execute, checked)
+                await resolve(execute(_sql.MYSQL_ENTER.format("@fencedlock_claim")))
+            has_entered = True
             result = await resolve(work()) if work else None
     except BaseException as error:
         # These fail only with the connection, which must not hide the first error.
         with suppress(Exception):
-            # An error undoes only its own statement.
-            if isinstance(error, LostOwnership) or not is_sent:
+            # An error undoes only its own statement. As on PostgreSQL, a caller who catches it can commit neither earlier writes nor later ones.
+            if isinstance(error, LostOwnership) or not has_entered:
                 await resolve(execute("rollback"))
-            await resolve(execute(_sql.MYSQL_CLEAR_CLAIM))
+                await resolve(execute("start transaction read only"))
+            await resolve(execute(remove))
         raise
-    await resolve(execute(_sql.MYSQL_CLEAR_CLAIM))
+    await resolve(execute(remove))
     return result
+
+
+async def _require_fresh_snapshot(execute: Execute, claims: str) -> None:
+    """`enter` cannot tell whether the snapshot is older than the take. `execute` returns no result, so the server must answer with an error."""
+    are_fresh = " and ".join(_IS_FRESH.format(_sql.mysql_literal(claim)) for claim in claims.split("\n"))
+    await resolve(execute(_COUNT_SAVEPOINTS.format(are_fresh)))
+    await resolve(execute("savepoint fencedlock"))
+    try:
+        await resolve(execute(_MARK_FRESH_OR_FAIL.format(_sql.mysql_literal(claims))))
+    except Exception as error:
+        if _sql.sqlstate(error) == _sql.TOO_MANY_ROWS:
+            raise _sql.stale_snapshot("it has used a table before check(), so its snapshot may be older than the take") from None
+        raise
 
 
 async def _require_transaction(execute: Execute) -> None:

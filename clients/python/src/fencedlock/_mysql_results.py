@@ -18,7 +18,7 @@ class PyMySqlResults:
     """The driver's cursors take each result from an attribute of the connection."""
 
     def __init__(self, connection: Any) -> None:
-        self._connection = weakref.proxy(connection)
+        self._connection: Any = weakref.proxy(connection)
         self._results = deque([connection._result])
         while connection._result.has_next:
             connection.next_result()

@@ -165,6 +165,9 @@ class Session:
             transaction.has_run, transaction.claims = True, _claims.union(transaction.claims, claims)
         if must_enter:
             self._enter(claims)
+            # This session knows more of the snapshot than `check` can find out.
+            if text.startswith(_sql.MYSQL_ASK_FRESH):
+                self._query(f"set @fencedlock_fresh_claim = {_sql.mysql_literal(_sql.checked(claims))}")
         # Repeated each time, because the driver may have reconnected.
         elif claims or self._may_have_claim:
             self._send(claims)

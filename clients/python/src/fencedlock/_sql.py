@@ -36,6 +36,7 @@ NOT_IDLE = "a fence is taken in a transaction of its own: give fences() a functi
 NOT_OWNER = "FL002"
 FENCE_MOVED = "FL004"
 NO_GUARD = ("3F000", "42883")
+TOO_MANY_ROWS = "21000"
 
 MYSQL_CLEAR_CLAIM = "set @fencedlock_claim = null"
 MYSQL_CALLS = {
@@ -45,6 +46,8 @@ MYSQL_CALLS = {
     EXTEND_KEY: "call fencedlock.extend_key(%s, %s)",
 }
 MYSQL_ENTER = "call fencedlock.enter({})"
+# The start of the statement with which `check` asks whether its claims are fresh.
+MYSQL_ASK_FRESH = "set @fencedlock_savepoints"
 MYSQL_MAY_TAKE = "select count(*) > 0 from information_schema.routines where routine_schema = 'fencedlock' and routine_name = 'take_checked'"
 MYSQL_ISOLATION = "select /*M! @@session.tx_isolation */ /*!80000 @@session.transaction_isolation */"
 # An enforcing guard with checked transactions refuses this claim of its lock, and does not count that.
@@ -67,7 +70,7 @@ MYSQL_SEES_NO_ENFORCING_GUARD = """select not exists (
   or (select count(*) > 0 and count(*) = 2 * count(parameter_name) from information_schema.parameters
        where specific_schema = 'fencedlock' and left(specific_name, 6) = 'check_'))"""
 # A user without privileges on a missing procedure gets 1370.
-_MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, **dict.fromkeys((1044, 1049, 1305, 1370), NO_GUARD[0])}
+_MYSQL_STATES = {30002: NOT_OWNER, 30004: FENCE_MOVED, 1242: TOO_MANY_ROWS, **dict.fromkeys((1044, 1049, 1305, 1370), NO_GUARD[0])}
 _MYSQL_FENCES = re.compile(r"'(key_)?fences'")
 # Only the message tells this refusal from the others with NOT_OWNER.
 _STALE_SNAPSHOT = "snapshot is older"
@@ -182,8 +185,8 @@ def sqlstate(error: BaseException | None) -> str | None:
             case (1020, str(message)) if _MYSQL_FENCES.search(message):
                 return NOT_OWNER
         match error.args if type(error).__module__.startswith("pg8000") else ():
-            case ({"C": str(code)},):
-                return code
+            case ({"C": str(state)},):
+                return state
         if isinstance(code := getattr(error, "sqlstate", None) or getattr(error, "pgcode", None), str):
             return code
         error = error.__cause__

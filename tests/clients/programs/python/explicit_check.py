@@ -4,9 +4,11 @@ import unittest
 from contextlib import closing, nullcontext
 
 import asyncpg
+import fencedlock.mysql
 import fencedlock.psycopg
 import pg8000.dbapi
-from fencedlock import FencingError, LostOwnership
+import pymysql
+from fencedlock import FencingError, LostOwnership, StaleSnapshot
 from fencedlock.testing import lose_ownership
 from guarded import DATABASE, IS_CHECKED, LOCK, PORT, URL, Guarded, on_another_thread
 
@@ -37,6 +39,20 @@ class Check(Guarded):
             self.database.commit()
         self.assertEqual((self.rows(), len(log.output)), ([("stale", "")], 1))
 
+    def test_the_check_of_another_hold_does_not_remove_the_claim(self) -> None:
+        def work() -> None:
+            second.check(self.execute, lambda: self.execute(self.insert("both")))
+            self.execute(self.insert("first"))
+
+        self.execute("set session transaction isolation level read committed")
+        self.database.commit()
+        with self.hold() as first, self.hold("other") as second:
+            first.check(self.execute, lambda: None)
+            self.database.commit()
+        first.check(self.execute, work)
+        self.database.commit()
+        self.assertEqual([first.claim in claims.split() for _, claims in self.rows()], [True, True])
+
     def test_autocommit_mode_is_rejected(self) -> None:
         with self.assertRaisesRegex(FencingError, "needs an open transaction"), self.hold() as hold:
             hold.check(self.plain.cursor().execute, lambda: self.query(self.insert("unchecked")))
@@ -52,13 +68,36 @@ class CheckOnMySql(Check):
     # The warning is logged once per process.
     test_the_stale_write_lands_without_it = None
 
-    def test_a_refusal_undoes_the_earlier_writes(self) -> None:
+    def test_a_refusal_that_is_caught_lets_nothing_commit(self) -> None:
         with self.hold() as hold:
             self.take()
             self.execute(f"insert into unguarded (run) values ('{self.key}')")
             self.assertRaises(LostOwnership, hold.check, self.execute, lambda: self.execute(self.insert("stale")))
+            self.assertRaisesRegex(pymysql.Error, "READ ONLY", self.execute, self.insert("later"))
             self.database.commit()
-        self.assertEqual(self.query(f"select 1 from unguarded where run = '{self.key}'"), [])
+        self.execute(self.insert("web"))
+        self.database.commit()
+        self.assertEqual((self.query(f"select 1 from unguarded where run = '{self.key}'"), self.rows()), ([], [("web", "")]))
+
+    def test_a_snapshot_from_before_the_take_is_refused(self) -> None:
+        for level, expectation in [("repeatable read", self.assertRaises(StaleSnapshot)), ("read committed", nullcontext())]:
+            self.execute(f"set session transaction isolation level {level}")
+            self.execute("select count(*) from unguarded")
+            with expectation, self.hold() as hold:
+                hold.check(self.execute, lambda level=level: self.execute(self.insert(level)))
+            self.database.commit()
+        self.assertEqual(self.rows(), [("read committed", hold.claim)])
+
+    def test_it_may_follow_a_check_or_a_statement_that_the_library_has_seen(self) -> None:
+        fenced = self.enterContext(closing(fencedlock.mysql.install(self.connect())))
+        with self.hold() as hold:
+            hold.check(self.execute, lambda: self.execute("select count(*) from unguarded"))
+            fenced.cursor().execute(self.insert("seen"))
+            for database in [self.database, fenced]:
+                execute = database.cursor().execute
+                hold.check(execute, lambda execute=execute: execute(self.insert("checked")))
+                database.commit()
+        self.assertEqual([note for note, _ in self.rows()], ["seen", "checked", "checked"])
 
     def test_only_triggers_need_the_work(self) -> None:
         with self.assertRaisesRegex(FencingError, "not from the owner" if IS_CHECKED else "second argument"), self.hold() as hold:
