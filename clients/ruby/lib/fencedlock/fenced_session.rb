@@ -92,7 +92,7 @@ module Fencedlock
 
     # A hold may also use a database without any guard, such as that of a job queue. Its guard may be installed later.
     def guarded?(scopes, claims)
-      return true if @has_enter || scopes.any? { |scope| scope.checked? && scope.database&.pool?(@adapter.pool) }
+      return true if @has_enter || scopes.any? { |scope| scope.checked_in?(@adapter.pool) }
       return false if claims == @unchecked_claims
       return true if (@has_enter = enter_exists?)
 

@@ -1,5 +1,8 @@
 # frozen_string_literal: true
 
+require_relative 'sql_text'
+require_relative 'mysql_snapshot'
+
 module Fencedlock
   # A transaction of another driver than Active Record, which the library reaches only through a function that runs one statement in it.
   class ForeignTransaction
@@ -43,6 +46,18 @@ module Fencedlock
 
     # The claims would outlive the transaction, so they end with the block.
     class Mysql < ForeignTransaction
+      # The claims that are older than every snapshot that the session has or will have.
+      FRESH = 'CAST(@fencedlock_fresh_claim AS BINARY)'
+      IS_FRESH = "LOCATE(CONCAT(x'0a', %s, x'0a'), CONCAT(x'0a', #{FRESH}, x'0a')) > 0".freeze
+      # A savepoint raises this number only if its transaction has used a table.
+      SAVEPOINTS = '(SELECT variable_value + 0 FROM /*M! information_schema.session_status */ /*!80000 performance_schema.session_status */ ' \
+                   "WHERE variable_name = 'Handler_savepoint')"
+      COUNT_SAVEPOINTS = "SET @fencedlock_savepoints = IF(LEFT((#{MysqlSnapshot::LEVEL_QUERY}), 4) = 'READ' OR %s, NULL, COALESCE(#{SAVEPOINTS}, -1))".freeze
+      MARK_FRESH_OR_FAIL = 'SET @fencedlock_fresh_claim = ' \
+                           "(SELECT IF(@fencedlock_savepoints IS NULL, #{FRESH}, SUBSTRING_INDEX(CONCAT_WS(x'0a', %s, #{FRESH}), x'0a', 256)) UNION ALL " \
+                           "SELECT NULL FROM dual WHERE @fencedlock_savepoints IS NOT NULL AND NOT (@fencedlock_savepoints <=> #{SAVEPOINTS}))".freeze
+      TOO_MANY_ROWS = 1242
+
       private
 
       def with_claims(claims)
@@ -59,8 +74,22 @@ module Fencedlock
       end
 
       def enter(claims)
-        @run.call('CALL fencedlock.enter(@fencedlock_claim)') if Claims.checked(claims).any?
+        if (checked = Claims.checked(claims)).any?
+          require_fresh_snapshot(checked)
+          @run.call('CALL fencedlock.enter(@fencedlock_claim)')
+        end
         true
+      end
+
+      # `enter` cannot tell whether the snapshot is older than the take. The function returns no result, so the server must answer with an error.
+      def require_fresh_snapshot(claims)
+        @run.call(format(COUNT_SAVEPOINTS, claims.map { |claim| format(IS_FRESH, SqlText.mysql_literal(claim)) }.join(' AND ')))
+        @run.call('SAVEPOINT fencedlock_check')
+        @run.call(format(MARK_FRESH_OR_FAIL, SqlText.mysql_literal(claims.join("\n"))))
+      rescue StandardError => e
+        raise unless GuardErrors.code(e) == TOO_MANY_ROWS
+
+        raise StaleSnapshot, "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: it has used a table before check, so its snapshot may be older than the take", cause: nil
       end
 
       # An error here means that the connection is unusable, and must not hide the block's.

@@ -20,17 +20,22 @@ module Fencedlock
     class << self
       # Returns :plain if the transaction stays open, :call if a procedure decides, :control for one BEGIN, COMMIT or ROLLBACK, and otherwise
       # :may_commit. The block tells whether a backslash escapes a quote.
-      def kind(sql)
+      def kind(sql, &has_escapes)
         return :plain if SIMPLE.match?(sql.b)
 
-        has_escapes = yield
-        statements = sql.b.gsub(has_escapes ? WITH_ESCAPES : WITHOUT_ESCAPES, ' ').split(';').grep(/\S/)
+        statements = split(sql, has_escapes.call)
         return :control if statements.one? && CONTROL.match?(statements.first)
 
         others = statements.map { |statement| statement.sub(SETTINGS, '') }.grep_v(PLAIN)
         return :plain if others.empty?
 
         others.all?(CALL) ? :call : :may_commit
+      end
+
+      private
+
+      def split(sql, has_escapes)
+        sql.b.gsub(has_escapes ? WITH_ESCAPES : WITHOUT_ESCAPES, ' ').split(';').grep(/\S/)
       end
     end
   end

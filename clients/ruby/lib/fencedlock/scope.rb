@@ -30,6 +30,10 @@ module Fencedlock
       Claims.checked(@claim).any?
     end
 
+    def checked_in?(pool)
+      checked? && @database&.pool?(pool)
+    end
+
     def running?
       !@has_ended
     end

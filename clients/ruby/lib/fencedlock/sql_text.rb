@@ -13,8 +13,8 @@ module Fencedlock
     ENDING = /(commit|abort|rollback)(\s+(work|transaction))?\s*(;|\z)|(commit|abort|rollback)\b[^;]*;\s*\S/i
     DROPS_CLAIM = /\A#{BLANK}(begin|start|end)\b|(\A|;)#{BLANK}#{ENDING}/i
     MAINTENANCE = /\A#{BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*\z/i
-    # One statement that neither reads nor writes rows. A parenthesis might call a function.
-    WITHOUT_ROWS = /\A#{BLANK}(set|reset|show|use|lock|begin|start|savepoint|release|commit|end|rollback|abort)\b[^;(]*;?\s*\z/i
+    # One statement that neither reads nor writes rows. A parenthesis might call a function, and MariaDB's SET STATEMENT precedes any other.
+    WITHOUT_ROWS = /\A#{BLANK}(set(?!#{BLANK}statement\b)|reset|show|use|lock|begin|start|savepoint|release|commit|end|rollback|abort)\b[^;(]*;?\s*\z/i
     CHAIN = /\A#{BLANK}(commit|rollback)(\s+work)?\s+and\s+chain\b/i
     SEVERAL = /;\s*\S/
     CONTINUES_AFTER_ENDING = /(\A|;)\s*(commit|end|rollback|abort|prepare\s+transaction)\b[^;]*;\s*\S/i

@@ -58,6 +58,7 @@ class CheckTest < ActiveSupport::TestCase
   test 'the check of another hold does not remove the claim' do
     first = hold(&:itself)
     second = hold_other(&:itself)
+    @sql.call('set session transaction isolation level read committed')
     transaction { first.check(@sql) { write(second, 'both') && @sql.call(insert('first')) } }
     assert_equal [true, true], (rows.map { |_, claims| claims.split.include?(first.claim) })
   end
@@ -70,6 +71,23 @@ class CheckTest < ActiveSupport::TestCase
       @sql.call(insert('web'))
     end
     assert_equal [['web', '']] * 2, rows
+  end
+
+  if Item.connection.adapter_name == 'Mysql2'
+    test 'a snapshot from before the take is refused' do
+      work = ->(note) { transaction { @sql.call('select count(*) from unguarded') && hold { |fence| write(fence, note) } } }
+      assert_raises(Fencedlock::StaleSnapshot) { work.call('stale') }
+      @sql.call('rollback')
+      hold { |fence| transaction { fence.check(@sql) { @sql.call('select count(*) from unguarded') } && write(fence, 'second check') } }
+      @sql.call('set session transaction isolation level read committed')
+      work.call('read committed')
+      assert_equal ['second check', 'read committed'], rows.map(&:first)
+    end
+  end
+
+  test "it works in Active Record's own transaction" do
+    hold { |fence| Item.transaction { create('before') && fence.check(Item.connection.method(:execute)) { create('checked') } } }
+    assert_equal %w[before checked], rows.map(&:first)
   end
 
   test 'it needs a transaction, a function and a block' do

@@ -146,6 +146,14 @@ class CheckedTest < ActiveSupport::TestCase
       connection.reconnect!
     end
 
+    if Item.connection.mariadb?
+      test 'a write with settings of its own is checked' do
+        create('first')
+        hold { take_over && assert_raises(LOST) { connection.execute("set statement sql_notes = 1 for delete from items where run = '#{key}'") } }
+        assert_equal [['first', '']], rows
+      end
+    end
+
     test 'a migration is rejected in a hold' do
       error = hold { assert_raises(Fencedlock::Error) { connection.create_table("table_#{key}") } }
       assert_includes error.message, 'outside the hold'

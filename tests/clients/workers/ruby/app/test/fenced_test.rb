@@ -129,7 +129,9 @@ class FencedTest < ActiveSupport::TestCase
     first, second = Item.transaction(isolation: :read_committed) do
       [hold { |fence| create('first') && fence.claim }, hold_other { |fence| create('second') && fence.claim }].tap { create('after') }
     end
-    assert_equal [['first', first], ['second', second], ['after', "#{first}\n#{second}"]], rows
+    both = "#{first}\n#{second}"
+    # A transaction keeps each claim that it has entered.
+    assert_equal [['first', first], ['second', HAS_TRIGGERS ? second : both], ['after', both]], rows
   end
 
   test 'after_commit can hold the key again' do
