@@ -8,7 +8,7 @@ use fencedlock_lab::bench::results::{Goal, Results, quantile};
 use fencedlock_test_servers::postgres::{Db, Server, sqlstate, text};
 use serde_json::json;
 
-use crate::keys::{CLIENTS, ROWS, own_number, throughput};
+use crate::keys::{ROWS, own_number, throughput};
 
 /// A multiple of three, so that each guard runs equally often in each position.
 const ROUNDS: usize = 18;

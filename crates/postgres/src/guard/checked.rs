@@ -18,6 +18,10 @@ pub(crate) const SUFFIX: &str = "-checked";
 pub(crate) const SHARED_FUNCTIONS: [&str; 2] = [ENTER, "take_checked"];
 /// The setting by which `take_key` recognises a call through `take_checked`.
 pub(super) const CALLER_CHECKS: &str = "fencedlock.caller_checks";
+/// What follows the lock's name in a checked claim that owns no key.
+pub(super) const NO_OWNER: &str = "0@00000000-0000-0000-0000-000000000000-checked";
+/// The beginning of an `enter` that refuses nothing. An installation in mode Enforce waits for its transaction.
+pub(super) const AWAIT_ENFORCE: &str = include_str!("../sql/fragments/await_enforce.plpgsql");
 
 const SHARED_ENTER: &str = include_str!("../sql/transactions/shared_enter.plpgsql");
 const SHARED_TAKE_CHECKED: &str = include_str!("../sql/transactions/shared_take_checked.plpgsql");
@@ -59,8 +63,14 @@ pub(super) fn functions(template: &GuardTemplate) -> String {
     format!("\ndo {};", escape_literal(&body))
 }
 
+/// Returns the SQL that replaces the lock's `take_key` and `enter` when a guard that checks transactions is removed.
+pub(super) fn removed(template: &GuardTemplate) -> String {
+    let body = escape_literal(&template.fill(&format!("begin\n{AWAIT_ENFORCE}end"), &[]));
+    template.fill(include_str!("../sql/transactions/removed.sql"), &[("@enter_body@", body)])
+}
+
 /// Adds to `tables`, an expression of type `oid[]`, what an installation has to lock so that no transaction that
-/// entered in mode Observe is still open afterwards. Transactions that entered in mode Enforce do not lock it.
+/// entered in mode Observe, or after a removal, is still open afterwards. Transactions that entered in mode Enforce do not lock it.
 pub(super) fn tables_to_lock(template: &GuardTemplate, tables: &str) -> String {
     if template.mode == GuardMode::Observe || template.layout.checks == Checks::Triggers {
         return tables.to_owned();

@@ -8,6 +8,7 @@ use fencedlock_store::{StoreError, write_access::IndirectWrite};
 
 use super::{
     installed::{FenceRecord, InstalledGuard},
+    layout::Checks,
     names::SWEEP,
     template::GuardTemplate,
 };
@@ -15,6 +16,8 @@ use crate::Session;
 
 /// The number of fences that one transaction deletes. A take of one of them waits for its commit.
 const SWEEP_BATCH: i32 = 2_000;
+/// The number of checked claims that `sweep` deletes at most. It would read a larger batch in vain.
+const CHECKED_SWEEP_BATCH: i32 = 128;
 /// The time after which one examination leaves the remaining expired fences to the next.
 const SWEEP_BUDGET: Duration = Duration::from_secs(5);
 
@@ -25,9 +28,10 @@ pub(crate) async fn sweep(
     retention: Duration,
 ) -> Result<(), StoreError> {
     let sql = format!("select {}(make_interval(secs => $1), $2)", template.names.object(SWEEP));
+    let batch = if template.layout.checks == Checks::Triggers { SWEEP_BATCH } else { CHECKED_SWEEP_BATCH };
     let started = Instant::now();
     loop {
-        let deleted: i64 = session.query_one(&sql, &[&retention.as_secs_f64(), &SWEEP_BATCH]).await?.get(0);
+        let deleted: i64 = session.query_one(&sql, &[&retention.as_secs_f64(), &batch]).await?.get(0);
         if deleted == 0 || started.elapsed() > SWEEP_BUDGET {
             return Ok(());
         }

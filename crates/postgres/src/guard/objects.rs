@@ -44,9 +44,9 @@ pub(super) async fn of_boundary(
 ) -> Result<Vec<Object>, StoreError> {
     let canary = names.canary();
     let plain_names = [names.all_plain(), canary.all_plain()].concat();
-    let keys = vec![names.object("keys"), canary.object("keys")];
+    let used = vec![names.object("keys"), canary.object("keys"), names.object("seen")];
     let sql = include_str!("../queries/boundary_objects.sql");
-    let rows = transaction.query(sql, &[&SCHEMA, &plain_names, &keys, &names.lock_function_prefix()]).await;
+    let rows = transaction.query(sql, &[&SCHEMA, &plain_names, &used, &names.lock_function_prefix()]).await;
     Ok(rows.map_err(|error| sql_error(&error))?.iter().map(Object::from_row).collect())
 }
 

@@ -7,7 +7,7 @@ use tokio_postgres::{Transaction, types::Oid};
 
 use super::{
     borrowed_roles::BorrowedRoles,
-    checked::CALLER_CHECKS,
+    checked::{self, CALLER_CHECKS},
     installed::MANUAL_GENERATION,
     layout::Layout,
     names::{CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE, TAKE_KEY, TRIGGER_PREFIX},
@@ -184,7 +184,10 @@ async fn remove_in(transaction: &Transaction<'_>, names: &ObjectNames) -> Result
             transaction.batch_execute(&template.unguarded_take()).await.map_err(sql)?;
         }
         if record.keys.is_some() {
-            let unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
+            let mut unguarded = template.fill(include_str!("../sql/keys/unguarded.sql"), &[]);
+            if had_checks {
+                unguarded += &checked::removed(&template);
+            }
             let drop_keys = [template.switch_fences(), template.for_canary().switch_fences()].join("; ");
             transaction.batch_execute(&format!("{unguarded}{drop_keys}")).await.map_err(sql)?;
         }

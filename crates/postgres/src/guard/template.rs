@@ -182,6 +182,7 @@ impl GuardTemplate {
             ("@observes@", (self.mode == GuardMode::Observe).to_string()),
             // Part of the function's body, so that a change of the shared functions causes an upgrade.
             ("@by_lock@", hash([include_str!("../sql/by_lock.sql")])[..8].to_owned()),
+            ("@no_owner@", escape_literal(checked::NO_OWNER)),
             ("@slots@", SLOTS.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
         ];
@@ -321,6 +322,7 @@ impl GuardTemplate {
             "@require_checks@" => {
                 (has_checked_claims, include_str!("../sql/fragments/require_checks.plpgsql"))
             }
+            "@await_enforce@" => (true, checked::AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
             "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
@@ -598,6 +600,7 @@ mod tests {
             template.after_removal(),
             template.grant_readers("null"),
             checked::marker(template),
+            checked::removed(template),
             template.lock_tables("null", Duration::ZERO),
         ] {
             assert_eq!(placeholder.find(&text), None, "{text}");

@@ -149,8 +149,9 @@ async fn an_upgrade_by_a_superuser_leaves_no_function_of_that_role() {
 async fn the_application_dumps_its_database_and_works_in_the_copy() {
     let guarded = Guarded { world: World::new().await.without_tables().await, kind: Kind::Keys };
     let (world, db) = (&guarded.world, &guarded.world.db);
-    world.admin("alter table t owner to APP").await;
+    // As when the guard is installed before the first migration.
     world.examine().await;
+    world.admin("alter table t owner to APP").await;
     let original = take(&world.worker().await, "1").await;
     let dump = tool(&guarded, "pg_dump", &["--no-owner", "--no-acl", &db.url(&db.writer)], &[]).await;
     world.admin("create database DATABASE_copy owner APP").await;
@@ -185,10 +186,14 @@ async fn a_removal_waits_for_open_transactions_and_fails_no_worker() {
             ("ok".to_owned(), "ok".to_owned())
         );
         assert!(removal.await.unwrap().contains("no longer refused"));
-        assert_eq!([write(&a, &former).await, take(&a, "1").await], ["ok", "team/writer=0@unguarded"]);
+        let meanwhile = take(&a, "1").await;
+        assert_eq!([write(&a, &meanwhile).await, begin(&b, &former).await], ["ok", "ok"]);
 
         let world = World { mode: GuardMode::Enforce, ..world };
+        assert!(world.report().await.is_err(), "the installation waits for the open transaction");
+        run(&b, "commit").await;
         assert!(is_proven(&world.examine().await));
-        assert_eq!([write(&a, &owner).await, write(&a, &take(&a, "1").await).await], ["FL002", "ok"]);
+        assert_eq!([write(&a, &owner).await, write(&a, &meanwhile).await], ["FL002", "FL002"]);
+        assert_eq!(write(&a, &take(&a, "1").await).await, "ok");
     }
 }
