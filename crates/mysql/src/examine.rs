@@ -193,11 +193,13 @@ impl Examiner<'_> {
         own.require_full_view(template.has_tables)?;
         let privileges = Privileges::read(session).await?;
         // The guard's role is not active while the operator reads the catalogue.
-        let is_hidden = |table: &&Table| {
-            let holders = privileges.find(&session.login, PrivilegeTarget::Table(&table.name), &["TRIGGER"]);
+        let is_hidden = |table: &&QualifiedName| {
+            let holders = privileges.find(&session.login, PrivilegeTarget::Table(table), &["TRIGGER"]);
             holders.iter().all(|(holder, _)| *holder == ROLE)
         };
-        if let Some(Table { name, .. }) = self.installed.tables.iter().find(is_hidden) {
+        let declared = self.installed.tables.iter().map(|table| &table.name);
+        let left_over = self.installed.own_triggers(template).filter(|_| !template.has_tables);
+        if let Some(name) = declared.chain(left_over.map(|trigger| &trigger.table)).find(is_hidden) {
             // The catalogue hides the triggers, which may well be there.
             examination.findings.remove(&Reason::GuardAltered);
             return Err(Error::setup(
@@ -387,7 +389,7 @@ impl Examiner<'_> {
             return Err(Error::refused(format!("the proof waits for {transaction}")));
         }
         if !context.template.has_tables {
-            checked::require_no_standby_transaction(session, &context.template).await?;
+            checked::require_no_standby_transaction(session).await?;
         }
         activate::await_replica(session, &context.template).await?;
         let answers = self.report.answers.insert(ProbeResults::default());

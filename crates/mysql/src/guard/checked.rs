@@ -28,6 +28,18 @@ pub(crate) fn delete_mode(template: &Template) -> String {
     format!("delete from {SCHEMA}.check_modes where guard = {}", template.key())
 }
 
+/// The statement that makes `enter` admit every claim of a removed guard. It still locks the row, so a reinstallation
+/// waits for those transactions.
+pub(crate) fn suspend(template: &Template) -> String {
+    format!("update {SCHEMA}.check_modes set is_enforced = null where guard = {}", template.key())
+}
+
+/// Whether [`enable`] only has to switch to mode Observe. That waits for every checked transaction, so it comes after
+/// the triggers have been switched.
+pub(crate) fn only_relaxes(template: &Template, installed: &Installed) -> bool {
+    template.mode == GuardMode::Observe && installed.check_mode.is_some()
+}
+
 /// Gives `enter` the mode and the log of a guard with keys, if it may have issued a checked claim or is about to.
 pub(crate) async fn enable(session: &mut Session, template: &Template, installed: &Installed) -> Result<()> {
     if !template.is_checked() && installed.check_mode.is_none() {
@@ -62,14 +74,15 @@ async fn change(session: &mut Session, statement: &str) -> Result<()> {
 }
 
 /// Fails while a transaction is open that entered while the server was read-only. It has no lock on its key, because
-/// that would hold up replication, and it can write after a promotion. It has locked the row of `check_marks` instead.
-pub(crate) async fn require_no_standby_transaction(session: &mut Session, template: &Template) -> Result<()> {
+/// that would hold up replication, and it can write after a promotion. It has locked the row of `check_marks` instead,
+/// for which takes wait too.
+pub(crate) async fn require_no_standby_transaction(session: &mut Session) -> Result<()> {
     let lock = format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
-    if blockers::attempt(session, &template.with_defects(&lock)).await? {
+    if blockers::attempt(session, &lock).await? {
         return Ok(());
     }
     Err(Error::refused(
-        "the proof waits for a checked transaction that began while this server was read-only: end it, or restart the \
+        "the proof and all takes wait for a checked transaction that began while this server was read-only: end it, or restart the \
          workers",
     ))
 }

@@ -122,6 +122,9 @@ async fn install_locked(
     let result = guard_tables(context, session, &installed, (scope, definer), &mut record).await;
     save(session, template, &before, &record).await?;
     result?;
+    if template.has_keys && checked::only_relaxes(template, &installed) {
+        checked::enable(session, template, &installed).await?;
+    }
     // Only now can the triggers take over from the checks of transactions.
     if !template.has_keys {
         checked::disable(session, template, &installed).await?;

@@ -344,7 +344,9 @@ impl Installed {
         self.logs = logs(session, template).await?;
         self.is_open = self.has_guard() && is_open(session, template).await?;
         // All rows, so that one query serves a round of checks.
-        let modes = format!("select guard, key_lock, is_enforced from {SCHEMA}.check_modes");
+        let modes = format!(
+            "select guard, key_lock, is_enforced from {SCHEMA}.check_modes where is_enforced is not null"
+        );
         let modes = unless_missing(session.query(&modes).await)?;
         let own_mode = modes.iter().find(|row| row.text(0) == template.id);
         self.check_mode = own_mode.map(|row| CheckMode { lock: row.text(1), is_enforced: row.flag(2) });

@@ -57,7 +57,9 @@ pub(crate) async fn enable(
         // This fails if another guard has the lock, whose mode must not be replaced.
         session.run(&allow_takes(template, &[], false, 1)).await?;
     }
-    checked::enable(session, template, installed).await?;
+    if !checked::only_relaxes(template, installed) {
+        checked::enable(session, template, installed).await?;
+    }
     let (timeout, is_checked) = (take_timeout(context), template.is_checked() || row.is_checked());
     let writers = writer_list(&template.writers, is_checked);
     if row.key_lock.as_ref() != Some(&template.lock)

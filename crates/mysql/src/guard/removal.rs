@@ -88,7 +88,7 @@ pub(crate) async fn remove(session: &mut Session, template: &Template) -> Result
     }
     let mut statements = vec![
         // First, because `enter` would refuse every claim once the fences of the keys are gone.
-        checked::delete_mode(template),
+        checked::suspend(template),
         checked::delete_mode(&template.canary()),
         activate::close_statement(template),
         format!("update {SCHEMA}.guards set is_removed = true, record = null where id = {key}"),
@@ -121,6 +121,7 @@ pub(crate) async fn delete_fence(session: &mut Session, template: &Template) -> 
         let ids = list(rows.iter().map(|row| row.number(0)));
         session.run(&format!("delete from {SCHEMA}.key_extensions where id in ({ids})")).await?;
     }
+    unless_missing(session.query(&checked::delete_mode(template)).await)?;
     let key = template.key();
     let delete = format!(
         "start transaction; select epoch from {SCHEMA}.fences where guard = {key} for update; delete from \

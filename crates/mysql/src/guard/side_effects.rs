@@ -3,7 +3,11 @@
 use fencedlock_core::api::GuardMode;
 use fencedlock_store::side_effect::SideEffect;
 
-use super::{context::Context, installed::Installed, template::Template};
+use super::{
+    context::Context,
+    installed::{GuardRow, Installed},
+    template::Template,
+};
 use crate::connection::{error::Result, server::Server, session::Session};
 
 /// The effects that the guard has on this server, and that the boundary does not accept.
@@ -27,11 +31,13 @@ pub(crate) async fn unaccepted(
     Ok(effects)
 }
 
-/// Whether an unaccepted effect keeps an examination from installing: a new guard, or the first routines of an old one.
+/// Whether an unaccepted effect keeps an examination from installing: a new guard, or new routines of an old one.
 pub(crate) fn withholds(effect: &SideEffect, template: &Template, installed: &Installed) -> bool {
-    !installed.has_guard()
-        || *effect == filtered_replicas()
-            && installed.tables.iter().any(|table| installed.lacks_snapshot_check(template, &table.name))
+    let adds_transactions =
+        template.is_checked() && !installed.row.as_ref().is_some_and(GuardRow::is_checked);
+    let is_outdated =
+        || installed.tables.iter().any(|table| installed.lacks_snapshot_check(template, &table.name));
+    !installed.has_guard() || *effect == filtered_replicas() && (adds_transactions || is_outdated())
 }
 
 /// The effect of creating a routine, if this server has a replica and the boundary does not accept it.

@@ -3,34 +3,28 @@ begin
   declare of_claim mediumblob;
   declare its_guard binary(16);
   declare is_standby boolean default concat(@@global.read_only) not in ('0', 'OFF') or @@global.innodb_read_only;
-  declare is_read_only boolean default is_standby;
   declare enforced, is_stale boolean;
   declare continue handler for not found begin end;
   set @fencedlock_claim = claims;
   while locate(concat('-checked', x'0a'), rest) > 0 do
     set of_claim = concat(substring_index(substring_index(rest, concat('-checked', x'0a'), 1), x'0a', -1), '-checked'),
         rest = substring(rest, locate(concat('-checked', x'0a'), rest) + 9), enforced = null, is_stale = false;
-    if not is_read_only then
+    if is_standby then
       begin
-        declare exit handler for 1792 set is_read_only = true;
+        declare its_epoch bigint unsigned default cast(left(substring_index(substring_index(of_claim, '@', 1), '=', -1), 18) as unsigned);
+        declare exit handler for 1146 begin end;
+        select false into is_stale from fencedlock.check_marks c where c.id = 1 limit 1 lock in share mode;
+        select count(*) into is_stale from fencedlock.check_modes m join fencedlock.key_fences k on k.id = @slot@
+         where m.key_lock = substring_index(of_claim, '=', 1) and m.is_enforced
+           and (k.epoch > its_epoch or k.epoch = its_epoch and not (k.claim <=> of_claim)) limit 1;
+      end;
+    else
+      begin
+        declare exit handler for 1792 begin end;
         select m.guard, m.is_enforced, m.is_enforced and not (k.guard <=> m.guard and k.claim <=> of_claim) into its_guard, enforced, is_stale
           from fencedlock.check_modes m left join fencedlock.key_fences k force index (primary) on k.id = if(m.is_enforced, @slot@, null)
          where m.key_lock = substring_index(of_claim, '=', 1) and not exists (select 1 from fencedlock.check_marks c where c.id = 0 for update)
          limit 1 lock in share mode;
-      end;
-    end if;
-    if is_read_only then
-      begin
-        declare its_epoch bigint unsigned default cast(left(substring_index(substring_index(of_claim, '@', 1), '=', -1), 18) as unsigned);
-        declare continue handler for 1146, 1305 begin end;
-        savepoint fencedlock_enter;
-        select m.is_enforced into is_stale from fencedlock.check_modes m where m.key_lock = substring_index(of_claim, '=', 1) limit 1 lock in share mode;
-        if is_stale then
-          select count(*) into is_stale from fencedlock.key_fences k
-           where k.id = @slot@ and (k.epoch > its_epoch or k.epoch = its_epoch and not (k.claim <=> of_claim)) limit 1;
-        end if;
-        rollback to savepoint fencedlock_enter;
-        release savepoint fencedlock_enter;
       end;
     end if;
     if is_stale or not enforced then
@@ -41,7 +35,7 @@ begin
         if locate('=0@', of_claim) > 0 then
           select is_stale and count(*) = 0 into is_stale from fencedlock.openings o where o.guard = its_guard limit 1 lock in share mode;
           leave record;
-        elseif is_read_only or @fencedlock_probe is not null or not is_stale and locate(mark, logged) > 0 then
+        elseif is_standby or @fencedlock_probe is not null or not is_stale and locate(mark, logged) > 0 then
           leave record;
         elseif is_stale then
           set @fencedlock_row = lpad(connection_id() % 256, 3, '0'), @fencedlock_value = 0, @fencedlock_note = null;
@@ -61,10 +55,4 @@ begin
       signal sqlstate 'FL002' set mysql_errno = 30002, message_text = of_claim;
     end if;
   end while;
-  if is_standby and of_claim is not null then
-    begin
-      declare exit handler for 1146 begin end;
-      select c.id into enforced from fencedlock.check_marks c where c.id = 1 limit 1 lock in share mode;
-    end;
-  end if;
 end

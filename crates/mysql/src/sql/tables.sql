@@ -55,7 +55,7 @@ create table if not exists fencedlock.former_claims (
 create table if not exists fencedlock.check_modes (
   key_lock    varbinary(330) not null primary key,
   guard       binary(16)     not null unique,
-  is_enforced boolean        not null
+  is_enforced boolean        null
 ) engine = InnoDB;
 
 create table if not exists fencedlock.check_marks (id int not null primary key) engine = InnoDB;

@@ -7,7 +7,7 @@ take: begin
   declare caller_timeout int unsigned default @@session.innodb_lock_wait_timeout;
   declare caller_insert_id bigint unsigned default last_insert_id();
   declare its_hash binary(32) default unhex(sha2(of_key, 256));
-  declare slot, former, issued, swept, lowest bigint unsigned;
+  declare marks, slot, former, issued, swept, lowest bigint unsigned;
   declare mine, replaced varbinary(1024);
   set transaction isolation level read committed;
   begin
@@ -22,12 +22,12 @@ take: begin
       from fencedlock.guards g join fencedlock.fences f on f.guard = g.id
       left join fencedlock.key_fences k on k.guard = g.id and k.key_hash = its_hash
      where g.key_lock = of_lock;
+    set checked = left(writers, 1) <=> x'00', divider = if(checked, x'00', x'0a');
     if removed then
       commit;
-      select concat(convert(of_lock using utf8mb4), '=0@unguarded') as claim;
+      select concat(convert(of_lock using utf8mb4), if(checked, '=0@0-0000000000000000-checked', '=0@unguarded')) as claim;
       leave take;
     end if;
-    set checked = left(writers, 1) <=> x'00', divider = if(checked, x'00', x'0a');
     if checked and @is_take_key@ then
       signal sqlstate 'FL003' set mysql_errno = 30003, message_text = 'fencedlock: this lock has checked transactions: upgrade the worker library, or call fencedlock.take_checked and fencedlock.enter';
     end if;
@@ -41,6 +41,12 @@ take: begin
       @refuse_ticket@
     end if;
     set session innodb_lock_wait_timeout = timeout;
+    if checked and observing is not true then
+      select count(*) into marks from fencedlock.check_marks c where c.id = 1 for update;
+      commit;
+      set transaction isolation level read committed;
+      start transaction;
+    end if;
     if slot is null then
       insert ignore into fencedlock.key_fences (guard, key_hash, taken_at) values (its_guard, its_hash, utc_timestamp());
       do last_insert_id(caller_insert_id);

@@ -97,7 +97,7 @@ async fn an_unfinished_edit_leaves_the_earlier_check_in_force() {
     server.sql("revoke trigger on app.* from fencedlock");
     for _ in 0..2 {
         let error = backend(&server, Level::Transactions).report(&known()).await.unwrap_err().to_string();
-        assert!(error.contains("needs the privilege TRIGGER on table app.t"), "{error}");
+        assert!(error.contains("TRIGGER on table app.t"), "{error}");
         assert_eq!(worker.write_checked(&unchecked).await, OK);
     }
     server.sql("grant trigger on app.* to fencedlock");
@@ -197,10 +197,32 @@ async fn an_opened_guard_still_checks_and_a_removed_one_does_not() {
     worker.text("commit").await;
     assert!(remove(&[]).unwrap().contains("its transactions are no longer checked"));
     assert_eq!([worker.write_checked(&former).await, worker.write_checked(&current).await], [OK, OK]);
-    assert_eq!(worker.take_checked("k").await.unwrap(), "team/a=0@unguarded");
-    assert_eq!(worker.take("team/a", "k").await, "team/a=0@unguarded");
+    let meanwhile = worker.take_checked("k").await.unwrap();
+    assert_eq!(worker.take("team/a", "k").await, meanwhile);
 
+    assert_eq!(worker.begin_checked(&meanwhile).await, OK);
+    let error = backend.report(&ExamineRequest { repair: true, ..known() }).await.unwrap_err().to_string();
+    assert!(error.contains("checked transaction is open"), "{error}");
+    worker.text("commit").await;
     prove(&backend).await;
-    assert_eq!(worker.write_checked(&current).await, NOT_OWNER);
+    assert_eq!(
+        [worker.write_checked(&current).await, worker.write_checked(&meanwhile).await],
+        [NOT_OWNER; 2]
+    );
     assert!(remove(&["--purge"]).unwrap().contains("schema fencedlock is gone"));
+}
+
+#[tokio::test]
+async fn transactions_are_added_beside_a_replica_only_once_the_boundary_accepts_it() {
+    let (server, replica) = (Server::new(), Server::new());
+    prove(&backend(&server, Level::Triggers)).await;
+    replica.follow(&server);
+    eventually("the replica to connect", async || server.sql("show processlist").contains("Binlog Dump"))
+        .await;
+    let mut worker = server.session("worker").await;
+    let both = backend(&server, Level::Both);
+    assert!(format!("{:?}", both.report(&known()).await.unwrap()).contains("FilteredReplicas"));
+    assert!(!worker.take_checked("k").await.unwrap().ends_with("-checked"));
+    prove(&both.with_additions(accepting_replicas())).await;
+    assert!(worker.take_checked("k").await.unwrap().ends_with("-checked"));
 }

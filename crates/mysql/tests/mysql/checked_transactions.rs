@@ -120,7 +120,8 @@ async fn entering_changes_nothing_else_in_its_session() {
         let former = worker.take_checked("k").await.unwrap();
         for begin in ["start transaction", "start transaction read only", "xa start 'x'"] {
             let current = worker.take_checked("k").await.unwrap();
-            for (claim, is_refused) in [(&current, false), (&former, mode == "Enforce")] {
+            let is_checked = mode == "Enforce" && !begin.ends_with("read only");
+            for (claim, is_refused) in [(&current, false), (&former, is_checked)] {
                 let case = format!("{mode}, {begin}, {claim}");
                 let before = worker.text(&format!("do last_insert_id(77); {STATE}")).await;
                 let code = worker.code(&format!("set sql_select_limit = 0; {begin}; {}", enter(claim))).await;
@@ -134,8 +135,7 @@ async fn entering_changes_nothing_else_in_its_session() {
                 );
                 let rows = web.text(&format!("{INSERT}; {COUNT}")).await;
                 assert_eq!(worker.text(COUNT).await, rows, "{case}: the snapshot has begun");
-                let is_writable = !begin.ends_with("read only");
-                assert_eq!(is_locked(&server, "k").await, mode == "Enforce" && is_writable, "{case}");
+                assert_eq!(is_locked(&server, "k").await, is_checked, "{case}");
                 worker
                     .text(if begin.starts_with("xa") { "xa end 'x'; xa rollback 'x'" } else { "rollback" })
                     .await;
@@ -256,9 +256,15 @@ async fn a_replica_neither_refuses_the_owner_nor_waits_for_its_transactions() {
     let promoted = replica.checking("Enforce");
     let error = promoted.report(&known()).await.unwrap_err().to_string();
     assert!(error.contains("began while this server was read-only"), "{error}");
-    prove(&promoted.clone().with_defect("values (1) on duplicate", "values (2) on duplicate")).await;
-    reader.text("commit").await;
-    prove(&promoted).await;
+    let mut taker = replica.session("worker").await;
+    replica.sql("update fencedlock.guards set take_timeout = 1");
+    assert_eq!(taker.take_checked("k").await, Err(LOCK_WAIT_TIMEOUT));
+    // The twin: a take that does not wait for it.
+    let impatient = promoted.clone().with_defect("c.id = 1 for update", "c.id = 2 for update");
+    drop(impatient.report(&ExamineRequest { repair: true, ..known() }).await);
+    taker.take_checked("k").await.unwrap();
+    assert_eq!(reader.code(&format!("{INSERT}; commit")).await, OK);
+    assert!(is_proven(&promoted.report(&ExamineRequest { repair: true, ..known() }).await.unwrap()));
 }
 
 #[tokio::test]
