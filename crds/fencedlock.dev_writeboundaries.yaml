@@ -239,7 +239,8 @@ spec:
                 description: |-
                   The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
                   After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
-                  version that writes without claims. At least `1m`. Requires `sharedWith`.
+                  version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
+                  tables, where a take of a key counts as a claim.
                 maxLength: 32
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -721,9 +722,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   tables:
-                    description: >-
-                      The tables that only the lock's owner may write. Set exactly one of `tables`
-                      and `sharedTables`.
+                    description: |-
+                      The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
+                      neither with `transactions`.
                     items:
                       description: A schema-qualified table name.
                       properties:
@@ -751,6 +752,12 @@ spec:
                     - schema
                     - name
                     x-kubernetes-list-type: map
+                  transactions:
+                    description: |-
+                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
+                      guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
+                      library is admitted, which is the limit `UnclaimedWritesPass`.
+                    type: object
                   writerUsers:
                     description: >-
                       The users that the lock's workers log in as. They must not be able to bypass
@@ -767,10 +774,14 @@ spec:
                 - writerUsers
                 type: object
                 x-kubernetes-validations:
-                - message: exactly one of tables and sharedTables must be set
-                  rule: has(self.tables) != has(self.sharedTables)
-                - message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists"
+                - message: "exactly one of tables and sharedTables must be set, or neither with transactions: {}"
+                  rule: "has(self.tables) ? !has(self.sharedTables) : has(self.sharedTables) || has(self.transactions)"
+                - message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists, and a boundary without tables restricts no other writer"
                   rule: "!has(self.sharedWith) || has(self.sharedTables)"
+                - message: "removing the tables would leave running holds unfenced: first add transactions and restart the workers, and then remove the tables"
+                  rule: >-
+                    has(self.tables) || has(self.sharedTables) || !has(self.transactions) ||
+                    has(oldSelf.transactions)
                 - message: "keyRetention must be at least 1m: the owner of a key is refused once it has passed"
                   rule: "!has(self.keyRetention) || !self.keyRetention.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self.keyRetention) >= duration('1m')"
               postgres:
@@ -1036,9 +1047,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   tables:
-                    description: >-
-                      The tables that only the lock's owner may write. Set exactly one of `tables`
-                      and `sharedTables`.
+                    description: |-
+                      The tables that only the lock's owner may write. Set exactly one of `tables` and `sharedTables`, or
+                      neither with `transactions`.
                     items:
                       description: A schema-qualified table name.
                       properties:
@@ -1063,6 +1074,12 @@ spec:
                     - schema
                     - name
                     x-kubernetes-list-type: map
+                  transactions:
+                    description: |-
+                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
+                      guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
+                      library is admitted, which is the limit `UnclaimedWritesPass`.
+                    type: object
                   writerRoles:
                     description: |-
                       The roles that applications write as. Proofs write as these roles, which must not be able to bypass
@@ -1076,12 +1093,20 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: exactly one of tables and sharedTables must be set
-                  rule: has(self.tables) != has(self.sharedTables)
-                - message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists"
+                - message: "exactly one of tables and sharedTables must be set, or neither with transactions: {}"
+                  rule: "has(self.tables) ? !has(self.sharedTables) : has(self.sharedTables) || has(self.transactions)"
+                - message: "sharedWith requires sharedTables: only the lock's owner may write what tables lists, and a boundary without tables restricts no other writer"
                   rule: "!has(self.sharedWith) || has(self.sharedTables)"
                 - message: "sharedTables must be absent with conditionalUpdate: list the statement's table in tables"
                   rule: "!has(self.conditionalUpdate) || !has(self.sharedTables)"
+                - message: "transactions excludes conditionalUpdate, which has no guard that could check a transaction: remove one of them"
+                  rule: "!has(self.transactions) || !has(self.conditionalUpdate)"
+                - message: "transactions excludes keyColumn, because the check of a transaction sees no rows: remove one of them"
+                  rule: "!has(self.transactions) || !has(self.sharedTables) || self.sharedTables.all(table, !has(table.keyColumn))"
+                - message: "removing the tables would leave running holds unfenced: first add transactions and restart the workers, and then remove the tables"
+                  rule: >-
+                    has(self.tables) || has(self.sharedTables) || !has(self.transactions) ||
+                    has(oldSelf.transactions)
                 - message: "keyRetention must be at least 1m: the owner of a key is refused once it has passed"
                   rule: "!has(self.keyRetention) || !self.keyRetention.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self.keyRetention) >= duration('1m')"
                 - message: each role in exemptMembersOf must also be in exemptRoles, with a reason
@@ -1470,8 +1495,8 @@ spec:
               rule: "!has(self.riskAcceptance) || (self.type == 'External' ? self.riskAcceptance.covers.all(c, c == 'CannotEnforce') : self.type == 'Postgres' ? self.riskAcceptance.covers.all(c, c in ['FailoverMayForget', 'EpochNotBounded', 'EpochNotBoundToHolder', 'NobodyNotRefused', 'WritesNotCovered', 'UnclaimedWritesPass']) : self.type == 'ServiceAccount' ? self.riskAcceptance.covers.all(c, c in ['InFlightNotFenced', 'FailsOpen', 'OtherIdentitiesNotFenced', 'ExternalEffectsNotFenced', 'WritesNotCovered']) : self.type == 'MySQL' ? self.riskAcceptance.covers.all(c, c in ['FailoverMayForget', 'WritesNotCovered', 'UnclaimedWritesPass']) : self.type == 'Redis' ? self.riskAcceptance.covers.all(c, c in ['CannotEnforce', 'FailoverMayForget', 'DefaultUserExempt']) : self.riskAcceptance.covers.all(c, c in ['CreateNotFenced', 'ScaleNotFenced', 'WholeObjectWritersRefused', 'WritesNotCovered']))"
             - message: "harmlessWrites applies only to the types Postgres, MySQL and Kubernetes: remove it"
               rule: "!has(self.harmlessWrites) || self.type in ['Postgres', 'MySQL', 'Kubernetes']"
-            - message: "expectClaimsEvery requires postgres.sharedWith or mysql.sharedWith: other guards refuse every write without a claim, so remove it"
-              rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && has(self.postgres.sharedWith)) || (has(self.mysql) && has(self.mysql.sharedWith))"
+            - message: "expectClaimsEvery requires sharedWith, or transactions without tables, in postgres or mysql: other guards refuse every write without a claim, so remove it"
+              rule: "!has(self.expectClaimsEvery) || (has(self.postgres) && (has(self.postgres.sharedWith) || !(has(self.postgres.tables) || has(self.postgres.sharedTables)))) || (has(self.mysql) && (has(self.mysql.sharedWith) || !(has(self.mysql.tables) || has(self.mysql.sharedTables))))"
             - message: "deletionPolicy applies only to the types Postgres (without conditionalUpdate), MySQL and ServiceAccount, because the operator can open no other guard: remove it"
               rule: "!has(self.deletionPolicy) || (self.type in ['Postgres', 'MySQL', 'ServiceAccount'] && !(has(self.postgres) && has(self.postgres.conditionalUpdate)))"
             - message: "riskAcceptance.compensation is required with External: describe how a duplicate effect is repaired, or state that it is harmless"
@@ -1891,7 +1916,7 @@ spec:
               lastClaimAt:
                 description: |-
                   When the guard last admitted a write with a valid claim, as of `checkedAt` and to within a minute.
-                  Absent if the guard has recorded none.
+                  Without tables, when a worker last took a key. Absent if the guard has recorded none.
                 format: date-time
                 type: string
               limits:

@@ -131,6 +131,8 @@ pub fn scenarios() -> Vec<Scenario> {
         a_first_epoch_is_small(),
         lock_reference_is_immutable(),
         type_is_immutable(),
+        transactions_precede_removal_of_tables("postgres", managed()),
+        transactions_precede_removal_of_tables("mysql", in_mysql()),
         account_name_is_immutable(),
     ]
 }
@@ -352,6 +354,24 @@ fn type_is_immutable() -> Scenario {
             Write::Spec(json!({"external": {"receiver": "mail"}})),
         )
         .refuses(immutable, "another type with its member", Write::Spec(others))
+}
+
+fn in_mysql() -> Value {
+    fencedlock_test_servers::mysql::boundary("Enforce", json!({}))["spec"].take()
+}
+
+fn transactions_precede_removal_of_tables(store: &str, spec: Value) -> Scenario {
+    let order = &[rule(BOUNDARIES, &format!("spec.{store}"), "first add transactions")];
+    Scenario::new(BOUNDARIES, spec)
+        .refuses(order, "both at once", Write::Spec(json!({store: {"tables": null, "transactions": {}}})))
+        .accepts(order, "adding transactions", Write::Spec(json!({store: {"transactions": {}}})))
+        .accepts(order, "removing the tables", Write::Spec(json!({store: {"tables": null}})))
+}
+
+#[tokio::test]
+async fn tables_are_removed_only_after_transactions_were_added() {
+    transactions_precede_removal_of_tables("postgres", managed()).run().await;
+    transactions_precede_removal_of_tables("mysql", in_mysql()).run().await;
 }
 
 #[tokio::test]

@@ -367,6 +367,7 @@ pub const RULES: &[Rule] = &[
         message: "transactions excludes keyColumn, because the check of a transaction sees no rows: remove one \
                   of them",
     },
+    transactions_precede_removal_of_tables("spec.postgres"),
     shortest_key_retention("spec.postgres"),
     except_needs_wildcard("spec.postgres.sharedTables.[]"),
     Rule {
@@ -421,6 +422,7 @@ pub const RULES: &[Rule] = &[
     },
     one_list_of_tables("spec.mysql"),
     shared_with_needs_shared_tables("spec.mysql"),
+    transactions_precede_removal_of_tables("spec.mysql"),
     shortest_key_retention("spec.mysql"),
     except_needs_wildcard("spec.mysql.sharedTables.[]"),
     Rule {
@@ -537,6 +539,17 @@ const fn one_list_of_tables(at: &'static str) -> Rule {
         at,
         rule: "has(self.tables) ? !has(self.sharedTables) : has(self.sharedTables) || has(self.transactions)",
         message: "exactly one of tables and sharedTables must be set, or neither with transactions: {}",
+    }
+}
+
+/// Only triggers check a hold that began before the boundary had `transactions`.
+const fn transactions_precede_removal_of_tables(at: &'static str) -> Rule {
+    Rule {
+        plural: BOUNDARIES,
+        at,
+        rule: "has(self.tables) || has(self.sharedTables) || !has(self.transactions) || has(oldSelf.transactions)",
+        message: "removing the tables would leave running holds unfenced: first add transactions and restart the \
+                  workers, and then remove the tables",
     }
 }
 
