@@ -154,7 +154,9 @@ def test_a_later_hold_keeps_the_claims_of_its_transaction(worker: Session, run: 
     assert_a_take_waits_for_the_commit(worker, run)
 
 
+@pytest.mark.parametrize("route", ["direct"])
 def test_the_next_transaction_does_not_enter(connect: Connect, run: Run) -> None:
+    """PgBouncer's single connection would leave none for the take."""
     worker = connect(single=True)
     worker.ok("begin")
     hold(worker, run)
