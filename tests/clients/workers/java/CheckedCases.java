@@ -1,6 +1,8 @@
 import dev.fencedlock.Fence;
 import dev.fencedlock.FencedDataSource;
 import dev.fencedlock.NothingCheckedException;
+import dev.fencedlock.SqlRunner;
+import dev.fencedlock.StaleSnapshotException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
@@ -60,6 +62,15 @@ public final class CheckedCases extends Cases {
         assertContains("transaction API", assertThrows(SQLException.class, statement::executeBatch));
     }
 
+    public void onPostgresTextCannotContinueAfterEnd() throws Exception {
+        hold(key);
+        Connection connection = begin(dataSource);
+        String function = "create function pg_temp.one() returns int begin atomic select case when true then 1 end; end; ";
+        for (String start : new String[] {"select 1; end; ", "select 1; END WORK;; ", function + "end; ", "prepare transaction 'x'; "}) {
+            assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, start + insert("unchecked"))));
+        }
+    }
+
     public void aReadOnlyConnectionWorks() throws Exception {
         hold(key);
         Connection connection = closeLater(dataSource.getConnection());
@@ -111,6 +122,27 @@ public final class CheckedCases extends Cases {
         hold(key);
         Connection connection = begin(dataSource);
         assertCheckedAfter(connection, () -> execute(connection, "call commit_" + key + "()"));
+    }
+
+    public void onMySqlCheckRefusesATransactionThatReadBeforeItsHold() throws Exception {
+        Connection foreign = begin(unpooled());
+        SqlRunner sql = text -> execute(foreign, text);
+        execute(foreign, "select count(*) from items");
+        Fence fence = hold(key);
+        assertThrows(StaleSnapshotException.class, () -> fence.check(sql, () -> execute(foreign, insert("outdated"))));
+        foreign.commit();
+        fence.check(sql, () -> execute(foreign, insert("new transaction")));
+        fence.check(sql, () -> execute(foreign, insert("second check")));
+        foreign.commit();
+        assertRows("new transaction " + fence.claim(), "second check " + fence.claim());
+    }
+
+    public void onMySqlCheckReportsATaskThatEndsTheTransaction() throws Exception {
+        Connection foreign = begin(unpooled());
+        SqlRunner sql = text -> execute(foreign, text);
+        Fence fence = hold(key);
+        assertContains("ended inside check", assertThrows(SQLException.class, () -> fence.check(sql, () -> execute(foreign, "drop table if exists missing"))));
+        assertEquals(null, execute(foreign, "select @fencedlock_claim"));
     }
 
     private void assertCheckedAfter(Connection connection, Step commit) throws Exception {

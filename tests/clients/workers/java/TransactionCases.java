@@ -162,6 +162,8 @@ public final class TransactionCases extends Cases {
         Fence second = hold(key + "2");
         second.close();
         Connection foreign = begin(unpooled());
+        // At REPEATABLE READ, the first check could have started a snapshot.
+        foreign.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
         SqlRunner sql = text -> execute(foreign, text);
         first.check(sql, () -> {
             second.check(sql, () -> execute(foreign, insert("both")));
@@ -188,7 +190,8 @@ public final class TransactionCases extends Cases {
             assertContains("check(sql, task)", assertThrows(SQLException.class, () -> fence.check(sql -> execute(foreign, sql))));
             return;
         }
-        fence.check(sql -> execute(foreign, sql));
+        // As with JPA's native queries, which must not return a row.
+        fence.check(closeLater(foreign.createStatement())::executeUpdate);
         execute(foreign, insert("checked"));
         foreign.commit();
         execute(foreign, insert("next borrower"));

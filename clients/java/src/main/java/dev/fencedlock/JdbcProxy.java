@@ -123,11 +123,7 @@ final class JdbcProxy implements InvocationHandler {
                 return call(method, args);
             case "executeBatch":
             case "executeLargeBatch":
-                return connection.executeBatch(batchScope.plus(Fence.scope()), batch, (Statement) target, () -> {
-                    // Only now: if the claim cannot be set, the driver keeps the batch.
-                    forgetBatch();
-                    return call(method, args);
-                });
+                return executeBatch(method, args);
             case "execute":
             case "executeQuery":
             case "executeUpdate":
@@ -144,6 +140,26 @@ final class JdbcProxy implements InvocationHandler {
                 return type == Connection.class ? connection.control(method.getName(), args, () -> call(method, args)) : call(method, args);
             default:
                 return call(method, args);
+        }
+    }
+
+    /** A driver discards a batch that fails. So must a failed check, or the statement's next user would send those rows too. */
+    private Object executeBatch(Method method, Object[] args) throws SQLException {
+        try {
+            return connection.executeBatch(batchScope.plus(Fence.scope()), batch, (Statement) target, () -> {
+                forgetBatch();
+                return call(method, args);
+            });
+        } catch (SQLException error) {
+            if (!batch.isEmpty()) {
+                try {
+                    ((Statement) target).clearBatch();
+                    forgetBatch();
+                } catch (SQLException closed) {
+                    error.addSuppressed(closed);
+                }
+            }
+            throw error;
         }
     }
 

@@ -24,7 +24,7 @@ public class LostOwnershipException extends SQLNonTransientException {
         return MySql.isSnapshotStale(error) ? new StaleSnapshotException(error) : new LostOwnershipException(error.getMessage(), error);
     }
 
-    /** The refusal behind the error of any driver, or null. R2DBC's and Vert.x's errors have the method {@code getSqlState}. */
+    /** The refusal behind the error of any driver, or null. */
     static LostOwnershipException find(Throwable error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
             SQLException jdbc = cause instanceof SQLException ? (SQLException) cause : new SQLException(cause.getMessage(), sqlState(cause), cause);
@@ -36,7 +36,11 @@ public class LostOwnershipException extends SQLNonTransientException {
         return null;
     }
 
-    private static String sqlState(Throwable error) {
+    /** Null if it has none. R2DBC's and Vert.x's errors have the method {@code getSqlState}. */
+    static String sqlState(Throwable error) {
+        if (error instanceof SQLException) {
+            return ((SQLException) error).getSQLState();
+        }
         try {
             return String.valueOf(error.getClass().getMethod("getSqlState").invoke(error));
         } catch (ReflectiveOperationException none) {

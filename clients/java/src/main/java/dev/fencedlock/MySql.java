@@ -113,7 +113,7 @@ final class MySql {
     }
 
     /** Hexadecimal depends on neither the character set nor the SQL mode. */
-    private static String literal(Set<String> claims) {
+    static String literal(Set<String> claims) {
         StringBuilder hex = new StringBuilder();
         for (byte octet : bytes(claims)) {
             hex.append(Character.forDigit(octet >> 4 & 0xf, 16)).append(Character.forDigit(octet & 0xf, 16));

@@ -18,7 +18,7 @@ final class Postgres {
     static final String FLOOR = "select fencedlock.floor(?)";
     static final String TAKE = "select fencedlock.take(?, ?::bigint, ?::bigint, ?)";
     /** Follows {@link #addClaim}. */
-    static final String ENTER_ADDED = "select fencedlock.enter(pg_catalog.current_setting('fencedlock.claim'))";
+    static final String ENTER_ADDED = perform("fencedlock.enter(pg_catalog.current_setting('fencedlock.claim'))");
     /** It needs no privilege, and cannot fail the transaction. */
     static final String HAS_ENTER = "select from pg_catalog.pg_proc p join pg_catalog.pg_namespace n on n.oid = p.pronamespace "
         + "where n.nspname = 'fencedlock' and p.proname = 'enter'";
@@ -31,6 +31,9 @@ final class Postgres {
     private static final String BLANK = "(?:\\s+|--[^\\n]*\\n|/\\*[^*]*\\*+(?:[^*/][^*]*\\*+)*/)*+";
     private static final Pattern TRANSACTION_CONTROL = Pattern.compile("(?i)^" + BLANK + "(begin|start|end)\\b|(^|;)" + BLANK
         + "((commit|abort|rollback)(\\s+(work|transaction))?\\s*(;|$)|(commit|abort|rollback)\\b[^;]*;\\s*\\S)");
+    private static final Pattern END_IN_THE_MIDDLE = Pattern.compile("(?i)(^|;)\\s*+(end|prepare\\s+transaction)\\b[^;]*+;[\\s;]*+\\S");
+    /** The END of such a function's body looks like a statement. */
+    private static final Pattern ATOMIC_BODY = Pattern.compile("(?is)\\bbegin\\s+atomic\\s++(.*?;\\s*+)??end\\b");
     private static final Pattern MAINTENANCE =
         Pattern.compile("(?i)" + BLANK + "(vacuum|reindex|(create|drop)\\s+(unique\\s+)?index)\\b[^;]*;?\\s*");
     private static final Pattern NO_QUERY = Pattern.compile("(?i)\\s*+(set|show|lock|commit|end|rollback|abort)\\b[^;]*+[\\s;]*+");
@@ -60,8 +63,13 @@ final class Postgres {
 
     /** Keeps the claims that the transaction already has. */
     static String addClaim(Set<String> claims) {
-        return "select pg_catalog.set_config('fencedlock.claim', pg_catalog.concat_ws(E'\\n', "
-            + "nullif(pg_catalog.current_setting('fencedlock.claim', true), ''), " + literal(claims) + "), true)";
+        return perform("pg_catalog.set_config('fencedlock.claim', pg_catalog.concat_ws(E'\\n', "
+            + "nullif(pg_catalog.current_setting('fencedlock.claim', true), ''), " + literal(claims) + "), true)");
+    }
+
+    /** Returns no row, which {@code executeUpdate} would reject. */
+    private static String perform(String call) {
+        return "do $$ begin perform " + call + "; end $$";
     }
 
     private static String literal(Set<String> claims) {
@@ -76,7 +84,7 @@ final class Postgres {
     /** False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim. */
     static boolean needsClaim(String sql) throws SQLException {
         String code = SqlText.code(sql);
-        if (TRANSACTION_CONTROL.matcher(code).find()) {
+        if (TRANSACTION_CONTROL.matcher(code).find() || END_IN_THE_MIDDLE.matcher(ATOMIC_BODY.matcher(code).replaceAll("")).find()) {
             throw new SQLNonTransientException("BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API");
         }
         return !MAINTENANCE.matcher(code).matches();
