@@ -12,7 +12,7 @@ from session import LANGUAGES, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, REPORT, WORKER
 from test_scenarios import Connect
 
 pytestmark = pytest.mark.unreleased
-FORMER_OWNERS = 2
+FORMER_OWNERS = 4
 STALE_WRITES = 1000 if ALL else 64
 
 

@@ -155,10 +155,11 @@ class SqlAlchemy(Psycopg):
         }.get(url.partition(":")[0], {})
         self.engine = create(url.replace("postgresql:", "postgresql+psycopg:"), pool_size=size, max_overflow=0, connect_args=options)
         self.fences = fencedlock.sqlalchemy.fences(self.engine)
+        self.autocommit = self.engine.execution_options(isolation_level="AUTOCOMMIT")
         self.open, self.close = lambda: None, self.engine.dispose
 
     def connect(self) -> Any:
-        return enter(self.engine.execution_options(isolation_level="AUTOCOMMIT").connect(), self.is_async)
+        return enter(self.autocommit.connect(), self.is_async)
 
     def begin(self) -> Any:
         return enter(self.engine.begin(), self.is_async)
