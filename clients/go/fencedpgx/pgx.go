@@ -90,20 +90,31 @@ func (s statements) claimInOwnTransaction(ctx context.Context, holds hold.Set, q
 	var own pgx.Tx
 	open := postgres.Transaction{Database: s.database}
 	err := open.Before(holds, queries, func(statement string) (err error) {
-		own, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + statement})
-		return err
+		// This saves a round trip. It does not suit a statement that can be refused, because its failure costs the connection.
+		if !holds.IsChecked() {
+			own, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: "begin; " + statement})
+			return err
+		}
+		if own, err = s.pool.BeginTx(ctx, pgx.TxOptions{}); err != nil {
+			return err
+		}
+		return runner(ctx, own)(statement)
 	})
-	if err != nil || own == nil {
+	if own == nil {
 		return s.pool, postgres.Classify, err
 	}
-	return own, func(err error) error {
+	finish := func(err error) error {
 		if err != nil {
 			// pgx closes the connection if this fails.
 			_ = own.Rollback(ctx)
 			return postgres.Classify(err)
 		}
 		return commit(ctx, own, &open, holds)
-	}, nil
+	}
+	if err != nil {
+		return nil, nil, finish(err)
+	}
+	return own, finish, nil
 }
 
 func runner(ctx context.Context, tx pgx.Tx) func(string) error {

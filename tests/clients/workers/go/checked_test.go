@@ -96,6 +96,18 @@ func TestCheckedPostgresRejectsOtherWaysToCommit(t *testing.T) {
 	f.equal(f.rows(), 0)
 }
 
+func TestCheckedPostgresRefusalKeepsTheConnection(t *testing.T) {
+	f := setUp(t, "1")
+	backend := func() string {
+		id, err := f.db.do(f.ctx, []string{"query", "select pg_backend_pid()::text"})
+		f.ok(err)
+		return id
+	}
+	before := backend()
+	f.is(f.staleHold(f.write), fencedlock.ErrLostOwnership)
+	f.equal(backend(), before)
+}
+
 func TestCheckedPgxCommitChecksTheWritesOfTheRawConnection(t *testing.T) {
 	f := setUp(t, "3")
 	f.is(f.staleHold(func(ctx context.Context) error {
