@@ -4,6 +4,7 @@ import dev.fencedlock.NothingCheckedException;
 import dev.fencedlock.SqlRunner;
 import dev.fencedlock.StaleSnapshotException;
 import java.sql.Connection;
+import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Savepoint;
 import java.sql.Statement;
@@ -96,6 +97,7 @@ public final class CheckedCases extends Cases {
         String[] escapes = {
             "start transaction", "/*!50000 truncate unguarded */", "# tag\nset @a = 1, @@session.autocommit = 1", "set autocommit=0", "xa start 'x'",
             "set statement max_statement_time = 1 for drop table missing", "if 1 then commit; end if", "select 1 --1; commit",
+            "set statement max_statement_time = 1 for commit; select 1",
         };
         for (String sql : escapes) {
             assertContains("transaction API", assertThrows(SQLException.class, () -> execute(connection, sql)));
@@ -122,6 +124,34 @@ public final class CheckedCases extends Cases {
         hold(key);
         Connection connection = begin(dataSource);
         assertCheckedAfter(connection, () -> execute(connection, "call commit_" + key + "()"));
+    }
+
+    public void onMySqlADeadlockWhileRowsAreStreamedEntersAgain() throws Exception {
+        String table = "rows_" + key;
+        execute(pool, "create table " + table + " (id int primary key, padding mediumtext)");
+        // The first row fills the server's buffer, so the client gets it before the statement waits.
+        execute(pool, "insert into " + table + " values (1, repeat('x', 100000)), (2, repeat('x', 100000)), (3, '')");
+        // The server rolls back the transaction that has written less.
+        Connection other = begin(unpooled());
+        for (int count = 0; count < 20; count++) {
+            execute(other, "insert into " + table + " values (" + (10 + count) + ", '')");
+        }
+        execute(other, "update " + table + " set padding = 'locked' where id = 3");
+
+        hold(key);
+        Connection connection = begin(dataSource);
+        Statement streaming = connection.createStatement();
+        streaming.setFetchSize(url.startsWith("jdbc:mysql") ? Integer.MIN_VALUE : 1);
+        ResultSet rows = streaming.executeQuery("select * from " + table + " order by id for update");
+        execute(other, "update " + table + " set padding = 'deadlock' where id = 1");
+        assertEquals(1213, assertThrows(SQLException.class, () -> {
+            while (rows.next()) {
+                rows.getInt(1);
+            }
+        }).getErrorCode());
+        other.rollback();
+        takeOver(key);
+        assertLost(() -> execute(connection, insert("stale")));
     }
 
     public void onMySqlCheckRefusesATransactionThatReadBeforeItsHold() throws Exception {

@@ -118,6 +118,9 @@ final class FencedConnection {
 
     /** Turns a guard's refusal into {@link LostOwnershipException}, and makes sure that its transaction cannot commit. */
     SQLException classify(SQLException error) {
+        if (session != null) {
+            session.noteError();
+        }
         SQLException classified = LostOwnershipException.classify(error);
         if (classified != error) {
             LostOwnershipException refusal = (LostOwnershipException) classified;

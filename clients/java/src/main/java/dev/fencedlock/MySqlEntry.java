@@ -16,7 +16,7 @@ final class MySqlEntry {
     /** Null unless the connection may belong to a transaction manager's transaction. */
     private OpenTransaction managed;
     /** The claims whose keys the open transaction has locked. */
-    private Set<String> entered = Collections.emptySet();
+    private volatile Set<String> entered = Collections.emptySet();
     /** The claims that are known to be no younger than its snapshot. */
     private Set<String> fresh = Collections.emptySet();
     /** The error of its last call of {@code enter}, which has not ended it. */

@@ -74,6 +74,12 @@ final class MySqlSession implements Session {
         entry.endTransaction();
     }
 
+    /** A deadlock ends the transaction, also while a statement is prepared or its rows are streamed. */
+    @Override
+    public void noteError() {
+        entry.forget();
+    }
+
     /** Rolls back at once, so that nothing can commit the transaction's earlier writes. */
     @Override
     public void abortAfter(LostOwnershipException refused, BooleanSupplier setRollbackOnly) throws SQLException {

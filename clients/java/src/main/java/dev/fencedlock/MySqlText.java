@@ -1,5 +1,6 @@
 package dev.fencedlock;
 
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** Tells what SQL text does to the transaction on MySQL and MariaDB. */
@@ -17,16 +18,17 @@ final class MySqlText {
         ESCAPES
     }
 
+    /** MariaDB accepts this before any statement. */
+    private static final Pattern SETTINGS = pattern("set\\s+statement\\b.*?\\bfor\\b");
     private static final Pattern MAY_END = pattern("(\\{\\s*(\\?\\s*=\\s*)?)?(call|execute|unlock)\\b");
     private static final Pattern CONFIGURES = pattern("set\\s+((session|local|global)\\s+)?transaction\\b");
     private static final Pattern COMMITS = pattern("commit\\b");
     private static final Pattern ROLLS_BACK = pattern("rollback\\b");
-    private static final Pattern ESCAPES = pattern("(set\\s+statement\\b.*?\\bfor\\s+)?"
-        + "((create|drop)\\b(?!\\s+(or\\s+replace\\s+)?temporary\\s+table|\\s+prepare\\b)"
+    private static final Pattern ESCAPES = pattern("(create|drop)\\b(?!\\s+(or\\s+replace\\s+)?temporary\\s+table|\\s+prepare\\b)"
         + "|(alter|rename|truncate|grant|revoke|lock|optimize|repair|check|flush|reset|install|uninstall|import|cache|backup|change|start|stop|begin|xa)\\b"
         + "|analyze\\s+(no_write_to_binlog|local|tables?)\\b|load\\s+index\\b|set\\s+(password|default\\s+role)\\b|set\\b.*(?<![\\w@])(@@)?autocommit\\s*:?="
         // MariaDB runs compound statements outside routines too.
-        + "|(if|case|loop|while|repeat|for|declare)\\b)");
+        + "|(if|case|loop|while|repeat|for|declare)\\b");
 
     private MySqlText() {}
 
@@ -49,6 +51,10 @@ final class MySqlText {
     }
 
     private static Effect effectOfOne(String code) {
+        Matcher settings = SETTINGS.matcher(code);
+        if (settings.lookingAt()) {
+            return effectOfOne(code.substring(settings.end()));
+        }
         if (ESCAPES.matcher(code).lookingAt()) {
             return Effect.ESCAPES;
         }

@@ -42,6 +42,9 @@ interface Session {
 
     default void endTransaction() {}
 
+    /** Called after any error of the driver, also from a call that sends no statement of the application. */
+    default void noteError() {}
+
     /** Makes sure that a refused transaction cannot commit. {@code setRollbackOnly} returns true if a transaction manager will roll it back. */
     default void abortAfter(LostOwnershipException refusal, BooleanSupplier setRollbackOnly) throws SQLException {}
 
