@@ -1,5 +1,6 @@
 """The cases for Java's own API. They are the public methods of workers/java/*Cases.java, and print their stack traces to the worker's standard error."""
 
+import itertools
 import re
 from collections.abc import Callable
 from contextlib import closing
@@ -10,7 +11,6 @@ from libraries import Libraries
 from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session
 
 pytestmark = pytest.mark.unreleased
-ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in ["jdbc-mariadb", "jdbc-mysql"]]
 # It needs a process that has not logged the warning yet.
 WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
 
@@ -19,6 +19,16 @@ def cases(*classes: str) -> list[str]:
     sources = {name: (Path(__file__).parent / f"workers/java/{name}.java").read_text() for name in classes}
     found = [f"{name}.{method}" for name, source in sources.items() for method in re.findall(r"^    public void (\w+)\(\)", source, re.MULTILINE)]
     return [case for case in found if case != WARNING]
+
+
+def stacks(*default: tuple[str, str]) -> pytest.MarkDecorator:
+    """Each driver with each guard. Only the given pairs run without CLIENTS_ALL."""
+
+    def marks(access: str, guard: str) -> list[pytest.MarkDecorator]:
+        return ([] if access == "jdbc" else [pytest.mark.on_mysql]) + ([] if (access, guard) in default else [pytest.mark.slow])
+
+    pairs = itertools.product(["jdbc", "jdbc-mariadb", "jdbc-mysql"], ["triggers", "checked"])
+    return pytest.mark.parametrize(("access", "guard"), [pytest.param(*pair, marks=marks(*pair)) for pair in pairs])
 
 
 @pytest.fixture
@@ -31,9 +41,8 @@ def run_case(access: str, run: Run, worker_port: Callable[[str], int]) -> Callab
     return run_on
 
 
-@pytest.mark.parametrize("guard", EVERY_GUARD)
+@stacks(("jdbc", "triggers"), ("jdbc-mariadb", "checked"))
 @pytest.mark.parametrize("case", cases("TransactionCases", "JdbcCases"))
-@pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
 def test_jdbc(run_case: Callable[..., None], case: str) -> None:
     run_case(case)
 
@@ -43,7 +52,12 @@ def test_jdbc(run_case: Callable[..., None], case: str) -> None:
     ("access", "case"),
     [
         *(("jdbc", case) for case in cases("CheckedCases") if ".onMySql" not in case),
-        *(pytest.param(access, case, marks=pytest.mark.on_mysql) for access in ["jdbc-mariadb", "jdbc-mysql"] for case in cases("CheckedCases")),
+        *(
+            pytest.param(access, case, marks=[pytest.mark.on_mysql, *marks])
+            for access, marks in [("jdbc-mariadb", []), ("jdbc-mysql", [pytest.mark.slow])]
+            for case in cases("CheckedCases")
+            if ".onPostgres" not in case
+        ),
     ],
 )
 def test_without_triggers(run_case: Callable[..., None], case: str) -> None:
@@ -62,9 +76,8 @@ def test_the_warning(run_case: Callable[..., None], libraries: Libraries) -> Non
         run_case(WARNING, port)
 
 
-@pytest.mark.parametrize("guard", EVERY_GUARD)
+@stacks(("jdbc", "checked"))
 @pytest.mark.parametrize("case", cases("JtaCases"))
-@pytest.mark.parametrize("access", ["jdbc", *ON_MYSQL])
 def test_jta(run_case: Callable[..., None], worker_port: Callable[[str], int], case: str) -> None:
     """Only the starter's worker has Hibernate and a transaction manager."""
     run_case(case, worker_port("spring4"))
