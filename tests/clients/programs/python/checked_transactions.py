@@ -78,6 +78,9 @@ class PyMySql(Guarded):
 
         statements = [self.insert("one"), "select 1 / 0", "show warnings", f"call add_item_between_results('{self.key}')", f"{self.insert('two')}; select 2"]
         plain = self.open(autocommit=True)
+        # MySQL's COMMIT clears the list of warnings. Their number is still compared.
+        if "MariaDB" not in plain.get_server_info():
+            statements.remove("show warnings")
         expected = [results(plain, statement) for statement in statements]
         with self.hold() as hold:
             self.assertEqual([results(self.database, statement) for statement in statements], expected)
