@@ -114,6 +114,7 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
             "Open(\"pgx\"",
         ),
         ("job.go", "go.mod", "github.com/go-sql-driver/mysql v1.9.0", "fencedmysql.Open("),
+        ("job.go", "go.mod", "gorm.io/gorm v1.25.0\ngorm.io/driver/mysql v1.5.0", "Config{Conn: db}"),
         ("job.ts", "package.json", r#"{"@prisma/client": "7", "pg": "8"}"#, "tx.$executeRawUnsafe(sql)"),
         ("job.ts", "package.json", r#"{"postgres": "3"}"#, "tx.unsafe(text)"),
         ("job.ts", "package.json", r#"{"pg": "8"}"#, "LOCK, async () => { WORK }"),

@@ -171,7 +171,8 @@ fn add_changes(
     }
     output.notes.extend([
         "Write a job's completion record, such as its status or its last run, inside the hold, and also when the job \
-         fails. Otherwise a former owner can overwrite its successor's record, and the job runs again."
+         fails. Otherwise a former owner can overwrite its successor's record, and the job runs again. Put writes that \
+         belong together into one transaction, because ownership can be lost between two."
             .to_owned(),
         format!(
             "Tests and laptops have no guard. There, and only there, set {}, which keeps the lock and skips the fence.",

@@ -24,6 +24,10 @@ if [ -z "$has_user" ]; then
   password=Aa1-$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
   [ ${#password} = 52 ] || die "no password could be generated"
   if [ -n "$ca_file" ]; then mode=VERIFY_IDENTITY; else mode=${MYSQL_SSL_MODE:-REQUIRED}; fi
+  # MySQL 8.4 has no such variable, and always has TLS.
+  case $ca_file${MYSQL_SSL_MODE:-},$(sql --skip-column-names --execute "show variables like 'have_ssl'") in
+    ,*DISABLED | ,*NO) die "this server has no TLS, so nothing was changed: run again with MYSQL_SSL_MODE=DISABLED, or with MYSQL_SSL_MODE=REQUIRED if a proxy adds TLS" ;;
+  esac
   create_secret() {
     printf %s "mysql://$role:$password@$address?ssl-mode=$mode" |
       kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
@@ -36,5 +40,5 @@ fi
 
 sql < "$(dirname "$0")/roles.sql"
 [ -n "$has_secret" ] ||
-  die "roles.sql is applied. User $role existed, so its password is unchanged: store its URL in the key url of Secret $namespace/$secret"
+  die "roles.sql is applied. User $role existed, so its password is unchanged: store its URL in the key url of Secret $namespace/$secret, or run init again with --secret and the Secret of another boundary on this server"
 echo "Applied roles.sql. The operator's login is in Secret $namespace/$secret."

@@ -130,7 +130,12 @@ impl Framework {
         };
         let meanings = [
             ("CLONE", "a clone of fencedlock's repository".to_owned()),
-            ("KEY", format!("the lock's name{named}. Calls that exclude each other need the same key")),
+            (
+                "KEY",
+                format!(
+                    "the lock's name{named}. Calls that exclude each other need the same key. If one call locks several names, nest one hold for each"
+                ),
+            ),
             ("LOCK", lock_object.to_owned()),
             ("WORK", "the code under the lock, including its reads".to_owned()),
         ];
@@ -271,7 +276,7 @@ fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
 fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
     const SQL: &str = r#""fencedlock.dev/clients/go/fencedsql""#;
     const OPEN: &str = "Instead of sql.Open";
-    let (import, open) = match (database, first_mentioned(source, &["pgxpool", "lib/pq", "jackc/pgx"])) {
+    let (import, mut open) = match (database, first_mentioned(source, &["pgxpool", "lib/pq", "jackc/pgx"])) {
         (DatabaseType::MySql, _) => (
             r#""fencedlock.dev/clients/go/fencedmysql""#,
             (OPEN, r#"db, fences, err := fencedmysql.Open("mysql", dsn)"#),
@@ -291,6 +296,9 @@ fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
             ),
         ),
     };
+    if first_mentioned(source, &["gorm.io/gorm"]).is_some() && open.0 != AT_START {
+        open.0 = "Before gorm.Open. Give GORM's driver Config{Conn: db} instead of the DSN, and use WithContext(ctx)";
+    }
     vec![
         GO_MODULE,
         ("With the imports", import),

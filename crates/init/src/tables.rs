@@ -215,12 +215,17 @@ fn logins<'a>(catalogue: &'a Catalogue, operator: &str) -> impl Iterator<Item = 
 /// The chosen role, or else the only login that may write.
 fn writer<'a>(catalogue: &'a Catalogue, choices: &Choices) -> Result<&'a Role, InitError> {
     let Some(name) = &choices.writer_role else {
-        let may_write =
-            |role: &&Role| catalogue.tables.iter().any(|table| table.writers.contains(&role.name));
+        let is_named =
+            |table: &&Table| catalogue.named_schema.as_ref().is_none_or(|schema| table.schema == *schema);
+        let tables: Vec<_> = catalogue.tables.iter().filter(is_named).collect();
+        let may_write = |role: &&Role| tables.iter().any(|table| table.writers.contains(&role.name));
         let candidates: Vec<_> = logins(catalogue, &choices.operator_role).filter(may_write).collect();
         let names: Vec<_> = candidates.iter().map(|role| role.name.as_str()).collect();
         return match candidates[..] {
             [only] => Ok(only),
+            [] if tables.is_empty() => {
+                Err(Flag::WriterRole.ask(format!("{WRITER_QUESTION} This database has no table yet.")))
+            }
             [] => Err(Flag::WriterRole
                 .ask(format!("{WRITER_QUESTION} Only administrators may write in this database."))),
             _ => {

@@ -8,6 +8,8 @@ pub struct Catalogue {
     pub administrators: Vec<String>,
     /// The logins that are known to have no way to change a table.
     pub readers: Vec<String>,
+    /// The application's schema that the URL names, on a server whose `tables` are those of all applications.
+    pub named_schema: Option<String>,
 }
 
 impl Catalogue {

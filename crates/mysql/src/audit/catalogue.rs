@@ -17,6 +17,9 @@ use crate::connection::{
     url,
 };
 
+const NAMED_SCHEMA: &str = "select database() from dual where database() not in ('information_schema', \
+    'performance_schema', 'mysql', 'sys', 'fencedlock')";
+
 pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
     let unprivileged = || Error::refused("its user needs SELECT on *.* to read all tables and privileges");
@@ -54,5 +57,6 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let administrators =
         roles.iter().filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
     let administrators = administrators.map(|role| role.name.clone()).collect();
-    Ok(Catalogue { tables, roles, administrators, readers: Vec::new() })
+    let named_schema = session.query(NAMED_SCHEMA).await?.first().map(|row| row.text(0));
+    Ok(Catalogue { tables, roles, administrators, readers: Vec::new(), named_schema })
 }

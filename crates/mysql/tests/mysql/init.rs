@@ -45,11 +45,12 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
     server.sql(
         "drop user fencedlock; create user migration, reader; grant alter on app.t to migration;
          grant select on app.* to reader; create table app.`it's ``é``` like app.t;
-         create schema other; create table other.t like app.t; grant insert on other.t to web",
+         create schema other; create table other.t like app.t; grant insert on other.t to web; create schema unmigrated",
     );
     let (admin, web) = (server.url("admin"), server.url("web"));
     for (url, flags, expected) in [
         (&admin, &[][..], "These may write: migration, web, worker."),
+        (&format!("{admin}/unmigrated"), &[], "has no table yet"),
         (&admin, &["--writer-role", "admin"], "is an administrator"),
         (&admin, &["--writer-role", "worker", "--table", "app.typo"], "has no table"),
         (&admin, &["--database-type", "Postgres"], "is for MySQL"),

@@ -37,6 +37,7 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         inherits: row.get("inherits"),
     };
     Ok(Catalogue {
+        named_schema: None,
         tables: tables.iter().map(table).collect(),
         roles: roles.iter().map(role).collect(),
         administrators: roles.iter().filter(needs_exemption).map(|row| row.get("name")).collect(),

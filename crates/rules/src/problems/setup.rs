@@ -43,9 +43,9 @@ pub(super) fn problem(
             ". Correct the login in Secret {login:?}. If its password is lost, set a new one on the server first"
         ),
         SetupFault::TlsNotOffered => {
-            format!(
-                ". Turn on TLS on the server, or set sslmode to disable for the login in Secret {login:?}"
-            )
+            let is_mysql_url = boundary.spec.mysql.is_some() && boundary.spec.url_key().is_some();
+            let setting = if is_mysql_url { "ssl-mode to DISABLED" } else { "sslmode to disable" };
+            format!(". Turn on TLS on the server, or set {setting} for the login in Secret {login:?}")
         }
         SetupFault::TlsUnknownIssuer => {
             format!(". Add the server's CA to Secret {login:?} as ca.crt")
