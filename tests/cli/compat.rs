@@ -54,7 +54,10 @@ fn relied_on(command: &str, help: &str) -> Names {
         // Values are listed in one line, or one on each.
         if let Some((_, values)) = line.split_once("[possible values: ") {
             names.extend(
-                values.trim_end_matches(']').split(", ").map(|value| format!("{command} {flag} {value}")),
+                values
+                    .trim_end_matches([']', ','])
+                    .split(", ")
+                    .map(|value| format!("{command} {flag} {value}")),
             );
         }
         if let ["-", value, ..] = words[..]

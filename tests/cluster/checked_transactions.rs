@@ -77,6 +77,17 @@ impl Database {
         count != "0"
     }
 
+    async fn is_open(&self) -> bool {
+        let count = match self {
+            Self::Postgres(db) => {
+                text(&db.admin, "select count(last_value) from pg_sequences where sequencename ~ '_opened$'")
+                    .await
+            }
+            Self::MySql(server) => server.sql("select count(*) from fencedlock.openings"),
+        };
+        count != "0"
+    }
+
     fn administrator_url(&self) -> String {
         match self {
             Self::Postgres(db) => db.url("postgres"),
@@ -184,7 +195,7 @@ async fn assert_fenced_from_observe_to_removal(database: &Database) {
     assert_eq!(worker.write(Some(&before)).await, "FL002");
 
     lab.boundaries().delete("db", &Default::default()).await.unwrap();
-    lab.until_event("GuardOpened", "db").await;
+    eventually("the guard to open", async || database.is_open().await).await;
     assert_eq!(worker.take_over_and_write("2").await, ["FL002", "ok"]);
     let removal = Command::new(env!("CARGO_BIN_EXE_fencedlock"))
         .args(["guard", "remove", "db", "--namespace", &lab.namespace, "--yes"])
@@ -301,7 +312,7 @@ async fn a_command_is_not_started_under_a_lease_whose_boundary_has_no_tables() {
     spec["postgres"].as_object_mut().unwrap().remove("tables");
     spec["postgres"]["transactions"] = json!({});
     let _operator = crate::keys::start(&lab, &db, postgres::critical_lock(), spec).await;
-    until_status(&lab, "FieldInvalid", Fenced::No).await;
+    until_status(&lab, "BoundaryInvalid", Fenced::No).await;
     until_printed(&lab, &["status", "a"], "spec.postgres.transactions: requires epochs: Database").await;
     let run = format!(
         "fencedlock run --lock a -n {} --epoch-wait 3s -- echo started 2>&1 || echo code $?",

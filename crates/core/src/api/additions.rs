@@ -14,6 +14,7 @@ use super::{
     coverage::NameList,
     duration::ShortDuration,
     fenced_lock::FencedLock,
+    postgres::CheckedTransactions,
     problem::Problem,
     replication::ReplicationStatus,
     write_boundary::{GuardMode, WriteBoundary},
@@ -141,11 +142,6 @@ impl PostgresAdditions {
         self.exempt_members_of.is_empty() && self.transactions.is_none()
     }
 }
-
-/// The settings of checked transactions. There are none yet, so write `{}`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct CheckedTransactions {}
 
 /// What happens to a guard when its boundary or its lock is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

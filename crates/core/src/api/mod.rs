@@ -31,8 +31,8 @@ pub mod subject;
 mod write_boundary;
 
 pub use additions::{
-    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, CheckedTransactions, DeletionPolicy,
-    HasAdditions, LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
+    BoundaryAdditions, BoundarySpecAdditions, BoundaryStatusAdditions, DeletionPolicy, HasAdditions,
+    LockAdditions, LockStatusAdditions, PostgresAdditions, UnlistedWriters,
 };
 pub use boundary_status::{
     BoundaryVerdict, Contract, Drill, DrillProbe, Fence, KeyFences, Limit, LimitName, LimitNameExt, Observed,
@@ -55,8 +55,8 @@ pub use lease::{LenientLease, parse_lease_time};
 pub use mysql::{MySqlBoundary, MySqlBoundaryExt};
 pub use names::{GROUP, MAX_BOUNDARIES, OPERATOR_ELECTION_LABEL, VERSION};
 pub use postgres::{
-    ConditionalUpdate, Connection, ExemptFunction, ExemptRole, Parameters, PostgresBoundary,
-    PostgresBoundaryExt, PostgresTable, SecretKeyRef, SharedTable, SqlTables,
+    CheckedTransactions, ConditionalUpdate, Connection, ExemptFunction, ExemptRole, Parameters,
+    PostgresBoundary, PostgresBoundaryExt, PostgresTable, SecretKeyRef, SharedTable, SqlTables,
 };
 pub use problem::{Fix, FixExt, Problem, ProblemExt, REASON_TO_WRITE};
 pub use redis::{ExemptUser, RedisBoundary, RedisSentinel};

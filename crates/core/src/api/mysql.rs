@@ -4,9 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    additions::CheckedTransactions,
     duration::ShortDuration,
-    postgres::{Connection, PostgresTable, SharedTable, SqlTables},
+    postgres::{CheckedTransactions, Connection, PostgresTable, SharedTable, SqlTables},
     redis::ExemptUser,
 };
 

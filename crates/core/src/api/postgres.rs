@@ -72,6 +72,11 @@ impl PostgresBoundaryExt for PostgresBoundary {
     }
 }
 
+/// The settings of checked transactions. There are none yet, so write `{}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct CheckedTransactions {}
+
 /// The fields that boundaries in PostgreSQL and MySQL have in common.
 #[derive(Clone, Copy, Debug)]
 pub struct SqlTables<'a> {

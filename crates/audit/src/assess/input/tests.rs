@@ -387,7 +387,11 @@ fn checked_transactions_need_an_acceptance_and_a_lock_with_keys() {
     let checked = || database("b", "a", json!({"transactions": {}}));
     let acceptance = json!({"covers": ["UnclaimedWritesPass"], "acceptedBy": "x", "reason": "r",
         "expires": "2100-01-01T00:00:00Z"});
-    let accepted = || with_field(checked(), "/spec/riskAcceptance", acceptance.clone());
+    let accepted = || {
+        let mut boundary = checked();
+        boundary["spec"]["riskAcceptance"] = acceptance.clone();
+        boundary
+    };
     let lease = lock(&json!({"lease": {"name": "a"}}), &["b"]);
     for (objects, verdict, expected) in [
         ([keyed_lock(&["b"]), checked()], Verdict::Unproven, "UnclaimedWritesPass: only the transactions"),
