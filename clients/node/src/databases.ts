@@ -19,7 +19,7 @@ export type Database =
   | { transactionProvider: unknown }
   | { connectionManager: unknown }
   | { createQueryRunner: unknown }
-  | { $connect: unknown };
+  | { $transaction: unknown };
 
 /** All fences of one database share its limit of spare connections. */
 const accesses = new WeakMap<Database, DatabaseAccess>();

@@ -44,7 +44,7 @@ interface PrismaClient {
 /** Undefined for anything without a pool, such as a single client or a transaction. */
 export function frameworkOf(database: object): Framework | undefined {
   const has = (property: string) => Boolean((database as Record<string, unknown> | undefined)?.[property]);
-  if (has("$connect") && has("$transaction")) return prisma(database);
+  if (has("$transaction")) return prisma(database);
   if (has("connectionManager")) return sequelize(database as Sequelize);
   if (has("createQueryRunner")) return typeorm(database as DataSource);
   if (has("transactionProvider")) return has("isTransaction") ? undefined : knex(database as Knex);
@@ -66,7 +66,9 @@ function driverPoolOf(pool: object | undefined): pools.Pool<unknown> | undefined
 
 function prisma({ _engineConfig: config }: PrismaClient): Framework {
   const adapter = config?.adapter;
-  const driver = adapter?.adapterName === "@prisma/adapter-pg" ? "pg" : "Prisma without @prisma/adapter-pg";
+  const ofClient = adapter?.adapterName === "@prisma/adapter-pg" ? "pg" : "Prisma without @prisma/adapter-pg";
+  // Unit tests replace the client, and switch fencing off.
+  const driver = typeof config === "object" ? ofClient : "a mock";
   return { driver, keepsContext: false, pool: () => pools.prismaPool(adapter!) };
 }
 

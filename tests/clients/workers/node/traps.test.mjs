@@ -508,6 +508,12 @@ test("outside a hold, node-postgres gets each query as it is, and its errors are
   }
 });
 
+test("a mock of Prisma works only with fencing off", async () => {
+  const hold = (fencing) => fences({ $transaction() {} }, { fencing }).hold(REPORT, key, () => () => {}, ({ check }) => check(assert.fail, () => 7));
+  assert.equal(await hold("off"), 7);
+  await assert.rejects(hold("on"), /a mock cannot be fenced/);
+});
+
 test("a set-up that cannot be fenced fails the hold before the lock is acquired", async () => {
   const attempt = (database, options) => fences(database, options).hold(REPORT, key, assert.fail, assert.fail);
   await assert.rejects(attempt(await connect()), /needs a pg.Pool/);
