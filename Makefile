@@ -3,6 +3,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 CARGO ?= cargo
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
+COMMA := ,
 # The server tests wait as much as they compute, so more of them run at once than there are cores.
 CLUSTER_TEST_THREADS ?= 6
 # The commits of the supported releases, oldest first.
@@ -25,9 +26,12 @@ GROUP_system := test-controllers test-demo test-campaign e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api test-features
-# These mostly wait, so the others run beside the first.
-WAITING_SUITES := e2e test-demo test-controllers test-differential
-RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) $(filter-out $(BACKGROUND_SUITES) $(WAITING_SUITES),$(SUITES)) e2e+test-demo,test-controllers,test-differential
+# In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a.
+RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-clients \
+  test-mysql+test-redis,test-helm test-cluster test-campaign e2e+test-demo,test-controllers,test-differential
+ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER))))),$(sort $(SUITES)))
+  $(error RUN_ORDER must name exactly the suites of the groups)
+endif
 SLOW_SUITES := site test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
 # Cargo selects the dependencies' features anew for each command. So that nothing is compiled twice, every debug build here and in hack/
 # names the workspace, and a test or an example.
@@ -36,7 +40,9 @@ TEST := $(CARGO) test --locked --workspace
 # Runs the tests of a server suite that TESTS selects, and prints the duration of each. That option is unstable, so the test binary, and
 # not the compiler, gets RUSTC_BOOTSTRAP. usage: $(call SERVER_TESTS,SUITE,THREADS)
 SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP=1'" --test $(1) -- \
-  -Zunstable-options --report-time --test-threads=$(2) $(TESTS)
+  -Zunstable-options --report-time --test-threads=$(2) $(TESTS) \
+  $(if $(SKIP_LONG_TESTS),$(shell awk '$$1 == "$(1)" { print "--skip", $$2 }' tests/long-tests.txt))
+test test-group: export SKIP_LONG_TESTS ?= 1
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
@@ -344,6 +350,7 @@ test-campaign: ## run two minutes of fault injection with a fixed seed
 test-campaign-all: ## the same, with every kind of lock and fault
 	@hack/deps.sh $@
 	$(CAMPAIGN_ALL) --seed 453 --steps 120
+	hack/campaign.sh --binary $(TARGET_DIR)/release/fencedlock --locks j,k --seed 1 --steps 120
 
 .PHONY: test-campaign-upgrade
 test-campaign-upgrade: ## inject faults during an upgrade from each earlier release

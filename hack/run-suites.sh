@@ -17,7 +17,7 @@ logs=$target/suites resume='' steps=() background=()
 # Identifies what is tested: the commit, the uncommitted changes, the new files, and the settings that leave tests out.
 sources_id() {
   { git rev-parse HEAD && git diff HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum &&
-    echo "${TESTS:-} ${MIN_KUBERNETES:-}"; } | sha256sum | cut -c1-16
+    echo "${TESTS:-} ${SKIP_LONG_TESTS:-} ${MIN_KUBERNETES:-}"; } | sha256sum | cut -c1-16
 }
 # Has the result of each suite that passed. Outside a Git checkout, a run cannot be resumed.
 id=$(sources_id 2> /dev/null) || id=$$
@@ -112,6 +112,7 @@ for suite in "${suites[@]}"; do
   table+=$(printf '\n%-24s %-14s %s' "$suite" "$result" "$details")
 done
 if [[ " ${suites[*]} " == *' test-cluster '* && -e $logs/test-cluster.log ]]; then report_older_kubernetes; fi
+[ -z "${SKIP_LONG_TESTS:-}" ] || printf '\nThe tests in tests/long-tests.txt did not run. To include them: make test SKIP_LONG_TESTS=\n'
 
 printf '\n%s\n\nsuites: %d passed, %d failed, %d skipped, in %d min\n' "$table" "$passed" "$failed" "$not_run" $((SECONDS / 60))
 if [ "$not_run" != 0 ] && [ -n "${CI:-}" ]; then
