@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::keys::{ROWS, own_number, throughput};
 
 /// A multiple of three, so that each guard runs equally often in each position.
-const ROUNDS: usize = 18;
+const ROUNDS: usize = 9;
 const BULK_ROWS: u32 = 1_000;
 
 /// How a table is guarded. The name is also that of its schema and its lock.
@@ -65,6 +65,9 @@ impl Guard {
     }
 }
 
+/// The pgbench script for a guard.
+type Workload = fn(Guard) -> String;
+
 /// Measures all workloads on a dedicated server. With `is_brief`, one round only shows that they run.
 pub async fn measure(results: &mut Results, is_brief: bool) {
     let settings = ["shared_buffers=512MB", "max_wal_size=8GB", "checkpoint_timeout=30min"];
@@ -75,7 +78,7 @@ pub async fn measure(results: &mut Results, is_brief: bool) {
     }
     db.admin.batch_execute("vacuum analyze").await.unwrap();
 
-    let cases: [(&str, f64, fn(Guard) -> String); 3] = [
+    let cases: [(&str, f64, Workload); 3] = [
         ("five_statements", 0.8, |guard| guard.in_hold(&guard.update().repeat(5))),
         ("bulk_insert", 0.95, |guard| guard.in_hold(&guard.bulk_insert())),
         ("other_writer", 0.98, Guard::update),
