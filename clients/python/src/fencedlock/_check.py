@@ -1,5 +1,6 @@
 """Fences a transaction of a driver that the library does not see."""
 
+import itertools
 from collections.abc import Callable
 from contextlib import suppress
 
@@ -21,6 +22,8 @@ _COUNT_SAVEPOINTS = f"{_sql.MYSQL_ASK_FRESH} = if(left(({_sql.MYSQL_ISOLATION}),
 _MARK_FRESH_OR_FAIL = f"""set @fencedlock_fresh_claim = (
   select if(@fencedlock_savepoints is null, {_FRESH}, substring_index(concat_ws(x'0a', {{}}, {_FRESH}), x'0a', 256))
   union all select null from dual where @fencedlock_savepoints is not null and not (@fencedlock_savepoints <=> {_SAVEPOINTS}))"""
+# A nested check must not replace the savepoint of a surrounding one.
+_checks = itertools.count()
 
 
 async def check(execute: Execute, work: Callable[[], object] | None, own: tuple[_claims.Scope, ...], is_mysql: bool) -> object:
@@ -42,15 +45,17 @@ async def _check_mysql(execute: Execute, work: Callable[[], object] | None, clai
     """The claim's variable outlives the transaction, so the claims are removed from it after the work. The lock of `enter` stays."""
     # Those of a surrounding check stay.
     remove = f"set @fencedlock_claim = nullif(left(@fencedlock_claim, length(@fencedlock_claim) - {len(claims.encode()) + 1}), '')"
-    has_entered = False
+    savepoint, has_entered = f"savepoint fencedlock_{next(_checks)}", False
     try:
         with _sql.refusals():
             await resolve(execute(f"set @fencedlock_claim = concat_ws(x'0a', @fencedlock_claim, {_sql.mysql_literal(claims)})"))
             if checked := _sql.checked(claims):
-                await _require_fresh_snapshot(execute, checked)
+                await _require_fresh_snapshot(execute, checked, savepoint)
                 await resolve(execute(_sql.MYSQL_ENTER.format("@fencedlock_claim")))
             has_entered = True
             result = await resolve(work()) if work else None
+            if checked:
+                await _require_same_transaction(execute, savepoint)
     except BaseException as error:
         # These fail only with the connection, which must not hide the first error.
         with suppress(Exception):
@@ -64,16 +69,29 @@ async def _check_mysql(execute: Execute, work: Callable[[], object] | None, clai
     return result
 
 
-async def _require_fresh_snapshot(execute: Execute, claims: str) -> None:
+async def _require_fresh_snapshot(execute: Execute, claims: str, savepoint: str) -> None:
     """`enter` cannot tell whether the snapshot is older than the take. `execute` returns no result, so the server must answer with an error."""
     are_fresh = " and ".join(_IS_FRESH.format(_sql.mysql_literal(claim)) for claim in claims.split("\n"))
     await resolve(execute(_COUNT_SAVEPOINTS.format(are_fresh)))
-    await resolve(execute("savepoint fencedlock"))
+    await resolve(execute(savepoint))
     try:
         await resolve(execute(_MARK_FRESH_OR_FAIL.format(_sql.mysql_literal(claims))))
     except Exception as error:
         if _sql.sqlstate(error) == _sql.TOO_MANY_ROWS:
             raise _sql.stale_snapshot("it has used a table before check(), so its snapshot may be older than the take") from None
+        raise
+
+
+async def _require_same_transaction(execute: Execute, savepoint: str) -> None:
+    """The lock of `enter` ends with the transaction, and so does the savepoint."""
+    try:
+        await resolve(execute(f"release {savepoint}"))
+    except Exception as error:
+        if _sql.is_outside_transaction(error):
+            raise FencingError(
+                "the transaction ended inside check(), so its later statements were not fenced: "
+                "remove COMMIT, DDL and LOCK TABLES from the work, and let a deadlock's error leave it"
+            ) from error
         raise
 
 

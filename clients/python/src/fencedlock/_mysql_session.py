@@ -21,6 +21,7 @@ _IN_TRANSACTION = 1568
 _NOT_SETTABLE_IN_TRANSACTION = 1766
 _NO_SUCH_SAVEPOINT = 1305
 _TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
+_ROLLBACK_TO = re.compile(r"\brollback(\s+work)?\s+to\b", re.IGNORECASE)
 _CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
 _PLAIN_BEGIN = re.compile(r"\s*(begin(\s+work)?|start\s+transaction)[\s;]*", re.IGNORECASE)
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(savepoint\s+[^\s;]+|set\s+[^\s(;=]+(\s+[^\s(;=]+)?\s*=\s*[^\s(;]+)[\s;]*", re.IGNORECASE)
@@ -172,6 +173,8 @@ class Session:
         elif claims or self._may_have_claim:
             self._send(claims)
         self._note(text, claims)
+        if is_unbuffered:
+            self._note_streaming()
         result = self._checked(send)
         if control:
             self._note_control(text, is_begin=bool(control["begin"]))
@@ -196,6 +199,10 @@ class Session:
             transaction.isolation = None
         if not _mysql_sql.keeps_transaction(text):
             self._certain_in = None
+
+    def _note_streaming(self) -> None:
+        """A deadlock can end the transaction while the cursor fetches rows, which passes no hook."""
+        self._certain_in = None
 
     def _note_control(self, text: str, is_begin: bool) -> None:
         ended, is_chained = self._transaction, bool(_CHAIN.search(text))
@@ -242,7 +249,8 @@ class Session:
     def _must_enter(self, text: str) -> bool:
         """For a statement with a checked claim. Rejects one that would do its work unchecked."""
         kind = _mysql_sql.kind(text, lambda: len(self._connection.escape("\\")) > len("'\\'"))
-        if kind is Kind.COMMITS and _sql.checked(_claims.current()):
+        # After the hold, text may end its transaction, but not continue it without the check.
+        if kind is Kind.COMMITS and (_sql.checked(_claims.current()) or _ROLLBACK_TO.search(text)):
             raise FencingError(
                 "this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
                 "run it outside the hold, and use the driver's transaction API"
@@ -317,6 +325,8 @@ class Session:
         return result
 
     def _result(self, name: str, method: Callable[..., object], *args: Any, **kwargs: Any) -> object:
+        if name == "use_result":
+            self._note_streaming()
         # A refusal can arrive after the statement's first result.
         return self._checked(functools.partial(getattr(self._results, name, method), *args, **kwargs))
 

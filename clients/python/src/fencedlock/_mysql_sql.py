@@ -13,11 +13,14 @@ _QUOTED = {
     False: re.compile(rf"""(?P<literal>'[^']*+'|"[^"]*+"|`[^`]*+`)|{_BLANK}|/\*M?!\d*|\*/""", _FLAGS),
 }
 _QUERY = re.compile(rf"{_START}(\(|(select|insert|update|delete|replace|with|values|do)\b)", _FLAGS)
-_SETTING = re.compile(rf"{_START}(savepoint|release|show\s+(warnings|errors)|set(?!\s+(statement|password|default\s+role)\b))\b[^(;]*[\s;]*", _FLAGS)
-_CHANGES_CHECK = re.compile(r"autocommit|@fencedlock", _FLAGS)
+_SETTING = re.compile(rf"{_START}(savepoint|release|show\s+(warnings|errors)|set(?!{_START}(statement|password|default\s+role)\b))\b[^(;]*[\s;]*", _FLAGS)
+# MariaDB accepts this before any statement.
+_OWN_SETTINGS = re.compile(r"^(set statement .*?\bfor\b ?)+", _FLAGS)
+# `enter` checks nothing in a read-only session, which can become writable without a commit.
+_CHANGES_CHECK = re.compile(r"autocommit|@fencedlock|read\s+write|_read_only", _FLAGS)
 _CONTROL = re.compile(r"(begin(?! not\b)|start transaction|commit|rollback|xa)\b", _FLAGS)
 _IMPLICIT_COMMIT = re.compile(
-    r"(set statement .* for )?((create( or replace)?|drop)\b(?! (or replace )?temporary | prepare )|alter|rename|truncate|grant|revoke|(un)?lock|(un)?install"
+    r"((create( or replace)?|drop)\b(?! (or replace )?temporary | prepare )|alter|rename|truncate|grant|revoke|(un)?lock|(un)?install"
     r"|(analyze|check|optimize|repair)( \w+)? tables?|flush|reset|cache|load index|change|(start|stop) (slave|replica|all)|set (password|default role))\b",
     _FLAGS,
 )
@@ -40,7 +43,7 @@ def kind(text: str, backslash_escapes: Callable[[], bool]) -> Kind:
     if _QUERY.match(text) and _is_single(text):
         return Kind.QUERY
     code = _QUOTED[backslash_escapes()].sub(lambda match: "''" if match["literal"] else " ", text)
-    statements = [" ".join(words) for part in code.split(";") if (words := part.split())]
+    statements = [_OWN_SETTINGS.sub("", " ".join(words)) for part in code.split(";") if (words := part.split())]
     if len(statements) == 1 and _CONTROL.match(statements[0]):
         return Kind.CONTROL
     if any(_IMPLICIT_COMMIT.match(part) or (len(statements) > 1 and _may_end_check(part)) for part in statements):

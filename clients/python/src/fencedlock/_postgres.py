@@ -94,7 +94,7 @@ def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Calla
         record.claims = record.entered = ""
     if not (claims := _claims.current(*begun_in)):
         # Triggers find the transaction's claims themselves.
-        if record and (record.entered or _sql.checked(record.claims)) and _sql.begins_with_query(statement()):
+        if record and (record.entered or _sql.checked(record.claims)) and _sql.needs_check_after_hold(statement()):
             return Plan(record, "", read=_sql.READ_TRANSACTION)
         return None
     if not _sql.needs_claim(text := statement(), claims):

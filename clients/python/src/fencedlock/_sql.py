@@ -84,8 +84,12 @@ _TRANSACTION_CONTROL = re.compile(
     re.IGNORECASE,
 )
 _MAINTENANCE = re.compile(rf"{_BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*", re.IGNORECASE)
+_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API"
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(set|lock|savepoint|release|show)\b[^;]*;?\s*(?P<rest>.*)", re.IGNORECASE | re.DOTALL)
-_CONTROL_OR_SETTING = re.compile(r"\s*(begin|start|commit|end|abort|rollback|prepare\s+transaction|set|reset|lock|savepoint|release|show)\b", re.IGNORECASE)
+# These three are for statements in lower case with single spaces.
+_CONTROL_OR_BEFORE_SNAPSHOT = re.compile(r"(begin|start|commit|end|abort|rollback|prepare transaction|lock)\b|(re)?set (local |session )?transaction")
+_SETTING = re.compile(r"(set|reset|savepoint|release|show)\b")
+_ROLLBACK_TO = re.compile(r"rollback( work| transaction)? to\b ?(savepoint\b ?)?(?P<name>.*)")
 _END_IN_THE_MIDDLE = re.compile(r"(^|;)\s*(end|prepare\s+transaction)\b[^;]*;\s*\S", re.IGNORECASE)
 _WRITE = re.compile(r"(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s", re.IGNORECASE)
 
@@ -155,7 +159,7 @@ def needs_claim(statement: str, claims: str) -> bool:
     code = _code(statement)
     # END also closes a function's body, so it is rejected only where no trigger can refuse what follows.
     if _TRANSACTION_CONTROL.search(code) or (checked(claims) and _END_IN_THE_MIDDLE.search(code)):
-        raise FencingError("BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API")
+        raise FencingError(_DROPS_CLAIM)
     return not _MAINTENANCE.fullmatch(code)
 
 
@@ -165,9 +169,14 @@ def after_setting(statement: str) -> str | None:
     return match["rest"] if match else None
 
 
-def begins_with_query(statement: str) -> bool:
-    """False if the text begins with a statement that a query before it could break."""
-    return not _CONTROL_OR_SETTING.match(_code(statement))
+def needs_check_after_hold(statement: str) -> bool:
+    """False if the text has only settings, or a query before it could break it. Refuses text that continues after it may have undone the check."""
+    parts = [" ".join(words) for part in _code(statement).lower().split(";") if (words := part.split())]
+    for index, part in enumerate(parts[:-1]):
+        if (rollback := _ROLLBACK_TO.match(part)) and f"savepoint {rollback['name']}" not in parts[:index]:
+            raise FencingError(_DROPS_CLAIM)
+    first = next((part for part in parts if not _SETTING.match(part) or _CONTROL_OR_BEFORE_SNAPSHOT.match(part)), None)
+    return first is not None and not _CONTROL_OR_BEFORE_SNAPSHOT.match(first)
 
 
 def is_write(statement: str) -> bool:

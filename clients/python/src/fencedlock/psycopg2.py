@@ -58,7 +58,8 @@ def _claimed(connection: Any, query: object) -> Iterator[None]:
         if not plan or status == extensions.TRANSACTION_STATUS_INERROR:
             yield
             return
-        if connection.autocommit and status == extensions.TRANSACTION_STATUS_IDLE:
+        # The driver does not notice that SQL text has ended its transaction, and would begin no other.
+        if status == extensions.TRANSACTION_STATUS_IDLE and (connection.autocommit or connection.status == extensions.STATUS_BEGIN):
             with _transaction(connection, plan):
                 yield
         else:

@@ -9,8 +9,10 @@ from typing import Any
 
 import fencedlock.mysql
 import fencedlock.psycopg
+import fencedlock.psycopg2
 import MySQLdb
 import psycopg
+import psycopg2
 import pymysql
 from fencedlock import FencingError, LostOwnership, NothingChecked, StaleSnapshot
 from guarded import MYSQL_LOGIN, URL, Guarded
@@ -41,6 +43,28 @@ class Postgres(Guarded):
                 self.database.execute("select 1")
             self.take()
             self.database.execute(self.insert("stale"))
+
+    def test_several_statements_after_the_hold_do_not_escape_the_check(self) -> None:
+        for start in ["set local work_mem = '1MB'", "savepoint late", "rollback to early", "savepoint late; rollback to savepoint early"]:
+            with self.assertRaisesRegex(FencingError, "transaction API" if "rollback" in start else "FL002|own"), self.database.transaction():
+                self.database.execute("savepoint early")
+                with self.hold():
+                    self.database.execute("select 1")
+                self.database.execute("rollback to early")
+                self.take()
+                self.database.execute(f"{start}; {self.insert('stale')}")
+        with self.database.transaction():
+            self.database.execute(f"savepoint own; rollback to own; {self.insert('web')}")
+        self.assertEqual(self.rows(), [("web", "")])
+
+    def test_psycopg2_gets_a_transaction_after_text_has_ended_its_own(self) -> None:
+        database = self.enterContext(closing(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)))
+        with self.hold() as hold, database.cursor() as cursor:
+            cursor.execute("select 1; end")
+            cursor.execute(self.insert("held"))
+            self.assertEqual(self.rows(), [])
+            database.commit()
+        self.assertEqual(self.rows(), [("held", hold.claim)])
 
     def test_the_next_transaction_may_set_its_isolation_level(self) -> None:
         with self.hold():
@@ -100,6 +124,38 @@ class PyMySql(Guarded):
                 self.database.begin()
             cursor.execute("select 1 union select 2")
             self.assertEqual(list(cursor.fetchall()), [(1,), (2,)])
+
+    def test_the_statement_after_a_deadlock_in_a_streamed_result_is_checked(self) -> None:
+        table, rival = f"rows_{self.key}", self.open().cursor()
+        self.query(f"create table {table} (id int primary key, padding mediumtext)")
+        # The first row fills the server's buffer, so the client gets it before the statement waits.
+        self.query(f"insert into {table} values (1, repeat('x', 100000)), (2, repeat('x', 100000)), (3, '')")
+        # The server rolls back the transaction that has written less.
+        rival.executemany(f"insert into {table} values (%s, '')", [(number,) for number in range(10, 30)])
+        rival.execute(f"update {table} set padding = 'locked' where id = 3")
+        with self.hold(), self.database.cursor(self.driver.cursors.SSCursor) as cursor:
+            self.database.begin()
+            cursor.execute(f"select * from {table} order by id for update")
+            rival.execute(f"update {table} set padding = 'deadlock' where id = 1")
+            self.assertRaisesRegex(self.driver.Error, "Deadlock", cursor.fetchall)
+            self.take()
+            self.assertRaises(LostOwnership, self.execute, self.insert("stale"))
+
+    def test_text_after_the_hold_cannot_continue_after_a_rollback_to_a_savepoint(self) -> None:
+        self.database.begin()
+        self.execute("savepoint early")
+        with self.hold():
+            self.execute("select 1")
+        self.assertRaisesRegex(FencingError, "transaction API", self.execute, f"rollback to early; {self.insert('unchecked')}")
+
+    def test_a_session_that_stops_being_read_only_is_checked(self) -> None:
+        self.database.autocommit(False)
+        self.execute("set session transaction read only")
+        with self.hold():
+            self.execute("select 1")
+            self.take()
+            self.execute("set session transaction read write")
+            self.assertRaises(LostOwnership, self.execute, self.insert("stale"))
 
     def test_the_statement_after_a_procedure_that_commits_is_checked(self) -> None:
         self.query(f"create procedure commit_{self.key}() commit")

@@ -99,6 +99,17 @@ class CheckOnMySql(Check):
                 database.commit()
         self.assertEqual([note for note, _ in self.rows()], ["seen", "checked", "checked"])
 
+    if IS_CHECKED:
+
+        def test_work_that_ends_the_transaction_is_reported(self) -> None:
+            with self.hold() as hold:
+                for work in [self.database.commit, lambda: self.execute("drop table if exists missing")]:
+                    self.assertRaisesRegex(FencingError, "ended inside check", hold.check, self.execute, work)
+                    self.database.rollback()
+            self.execute(self.insert("web"))
+            self.database.commit()
+            self.assertEqual(self.rows(), [("web", "")])
+
     def test_only_triggers_need_the_work(self) -> None:
         with self.assertRaisesRegex(FencingError, "not from the owner" if IS_CHECKED else "second argument"), self.hold() as hold:
             hold.check(self.execute)
