@@ -89,6 +89,8 @@ func lacksRoutine(err error) bool {
 const (
 	errSchemaDenied  = 1044
 	errWrongValue    = 1231
+	errTooManyRows   = 1242
+	errNoSavepoint   = 1305
 	errInTransaction = 1766
 )
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	fencedlock "fencedlock.dev/clients/go"
 	"fencedlock.dev/clients/go/internal/hold"
@@ -41,7 +42,7 @@ var (
 
 // followIsolation notices the statements after which the session's variable no longer shows the transaction's level, and assumes the worst.
 func (s *session) followIsolation(query string, inTransaction bool) {
-	if s.open.isolation != sql.LevelDefault || !setsIsolation.MatchString(query) {
+	if s.open.isolation != sql.LevelDefault || !setsIsolation.MatchString(query) || strings.HasPrefix(query, setSavepoints) {
 		return
 	}
 	if inTransaction || setsNextIsolation.MatchString(query) && !withoutSnapshots.MatchString(query) {

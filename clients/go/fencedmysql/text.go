@@ -26,7 +26,7 @@ var (
 		`prepare|signal|get|load\s+(data|xml)|(create(\s+or\s+replace)?|drop)\s+temporary\s+table)\b)`)
 	committingSet = regexp.MustCompile(`(?is)^set\s+(password|default\s+role|resource\s+group)\b|^set\b.*[\s,.@]autocommit\s*:?=`)
 	// MariaDB's prefix for the settings of one statement.
-	setStatement = regexp.MustCompile(`(?is)^set\s+statement\s.*?\sfor\s+`)
+	setStatement = regexp.MustCompile(`(?is)^(set\s+statement\s.*?\sfor\s+)+`)
 )
 
 // effectsOf rejects text that would end the transaction, because a write after that would commit without a check.

@@ -35,6 +35,10 @@ func (f fixture) claimOf(db *sql.DB) (claim string) {
 func TestAnyCheckFencesAnUnwrappedPool(t *testing.T) {
 	f := setUp(t, "3")
 	f.plain.SetMaxOpenConns(1)
+	if access == "sql-mysql" {
+		// Otherwise the write before Check might have begun a snapshot.
+		f.ok(runOn(f.plain)("set session transaction isolation level read committed"))
+	}
 	f.ok(f.fences.WithRequireCheck().Hold(f.ctx, report, f.key, expired{}, func(ctx context.Context) error {
 		for _, expected := range []error{nil, fencedlock.ErrLostOwnership} {
 			tx, err := f.plain.Begin()

@@ -259,3 +259,55 @@ func TestCheckedMySQLRejectsHiddenCommits(t *testing.T) {
 		return exec(ctx, f.db, "(select /*+ a */ 'it''s; commit', \"; commit\" /*!50000 , 1 */) # ; commit")
 	}))
 }
+
+func TestCheckedMySQLCheckRefusesATransactionThatReadBeforeItsHold(t *testing.T) {
+	f := setUp(t, "3")
+	f.plain.SetMaxOpenConns(1)
+	for _, test := range []struct {
+		level, before string
+		expected      error
+		rows          int
+	}{
+		{"repeatable read", "select count(*) from items", fencedlock.ErrStaleSnapshot, 0},
+		{"repeatable read", "do 0", nil, 2},
+		{"read committed", "select count(*) from items", nil, 4},
+	} {
+		f.ok(runOn(f.plain)("set session transaction isolation level " + test.level))
+		tx, err := f.plain.Begin()
+		f.ok(err)
+		run := runOn(tx)
+		f.ok(run(test.before))
+		f.is(f.hold(func(ctx context.Context) error {
+			write := func() error { return f.fences.Check(ctx, run, func() error { return run(f.insert()) }) }
+			return f.fences.Check(ctx, run, func() error { return errors.Join(write(), write()) })
+		}), test.expected)
+		f.ok(tx.Commit())
+		f.equal(f.rows(), test.rows)
+	}
+}
+
+func TestCheckedMySQLCheckReportsWorkThatEndsTheTransaction(t *testing.T) {
+	f := setUp(t, "3")
+	f.plain.SetMaxOpenConns(1)
+	tx, err := f.plain.Begin()
+	f.ok(err)
+	run := runOn(tx)
+	f.fails(f.hold(func(ctx context.Context) error {
+		return f.fences.Check(ctx, run, func() error { return run("drop table if exists missing") })
+	}), "ended inside Check")
+	f.ok(tx.Rollback())
+	f.equal(f.claimOf(f.plain), "")
+}
+
+func TestCheckedMySQLCheckLeavesAWrappedTransactionItsLevel(t *testing.T) {
+	f := setUp(t, "3")
+	conn := f.conn()
+	f.ok(exec(f.ctx, sqlDatabase{conn}, "set session transaction isolation level read committed"))
+	tx, err := conn.BeginTx(f.ctx, nil)
+	f.ok(err)
+	defer tx.Rollback()
+	f.ok(f.hold(func(ctx context.Context) error {
+		f.ok(f.fences.Check(ctx, func(statement string) error { return exec(ctx, sqlDatabase{tx}, statement) }, func() error { return nil }))
+		return f.fences.Hold(ctx, report, f.key+"2", expired{}, func(ctx context.Context) error { return exec(ctx, sqlDatabase{tx}, f.insert()) })
+	}))
+}
