@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'securerandom'
 require_relative 'sql_text'
 require_relative 'mysql_snapshot'
 
@@ -57,6 +58,8 @@ module Fencedlock
                            "(SELECT IF(@fencedlock_savepoints IS NULL, #{FRESH}, SUBSTRING_INDEX(CONCAT_WS(x'0a', %s, #{FRESH}), x'0a', 256)) UNION ALL " \
                            "SELECT NULL FROM dual WHERE @fencedlock_savepoints IS NOT NULL AND NOT (@fencedlock_savepoints <=> #{SAVEPOINTS}))".freeze
       TOO_MANY_ROWS = 1242
+      ENDED_EARLY = 'the transaction ended inside check, so its later statements were not fenced: ' \
+                    "remove COMMIT, DDL and LOCK TABLES from the block, and let a deadlock's error leave it"
 
       private
 
@@ -70,6 +73,7 @@ module Fencedlock
           raise
         ensure
           finish(claims, failure, has_entered)
+          require_same_transaction if @savepoint && !failure
         end
       end
 
@@ -84,12 +88,23 @@ module Fencedlock
       # `enter` cannot tell whether the snapshot is older than the take. The function returns no result, so the server must answer with an error.
       def require_fresh_snapshot(claims)
         @run.call(format(COUNT_SAVEPOINTS, claims.map { |claim| format(IS_FRESH, SqlText.mysql_literal(claim)) }.join(' AND ')))
-        @run.call('SAVEPOINT fencedlock_check')
+        # A nested check must not replace the savepoint of a surrounding one.
+        @savepoint = "SAVEPOINT fencedlock_#{SecureRandom.hex(8)}"
+        @run.call(@savepoint)
         @run.call(format(MARK_FRESH_OR_FAIL, SqlText.mysql_literal(claims.join("\n"))))
       rescue StandardError => e
         raise unless GuardErrors.code(e) == TOO_MANY_ROWS
 
         raise StaleSnapshot, "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: it has used a table before check, so its snapshot may be older than the take", cause: nil
+      end
+
+      # The lock of `enter` ends with the transaction, and so does the savepoint.
+      def require_same_transaction
+        @run.call("RELEASE #{@savepoint}")
+      rescue StandardError => e
+        raise unless NO_TRANSACTION.include?(GuardErrors.code(e))
+
+        raise Error, ENDED_EARLY
       end
 
       # An error here means that the connection is unusable, and must not hide the block's.

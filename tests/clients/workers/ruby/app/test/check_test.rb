@@ -83,6 +83,17 @@ class CheckTest < ActiveSupport::TestCase
       work.call('read committed')
       assert_equal ['second check', 'read committed'], rows.map(&:first)
     end
+
+    unless HAS_TRIGGERS
+      test 'a block that ends the transaction is reported, also if it is left early' do
+        hold do |fence|
+          works = [-> { fence.check(@sql) { @sql.call('drop table if exists missing') } }, -> { fence.check(@sql) { break @sql.call('commit') } }]
+          works.each { |work| assert_includes assert_raises(Fencedlock::Error) { transaction(&work) }.message, 'ended inside check' }
+        end
+        @sql.call(insert('web'))
+        assert_equal [['web', '']], rows
+      end
+    end
   end
 
   test "it works in Active Record's own transaction" do
