@@ -4,7 +4,7 @@
 
 import { notInTransaction, type Run } from "./access";
 import { isChecked } from "./claims";
-import { FencingError, findError, staleSnapshot } from "./errors";
+import { FencingError, findError, isLostOwnership, staleSnapshot } from "./errors";
 
 const NO_SUCH_SAVEPOINT = 1305;
 const TOO_MANY_ROWS = 1242;
@@ -29,12 +29,16 @@ export async function check<T>(run: Run, claims: readonly string[], work: () => 
   await runOrThrow(run, `${checked.length > 0 ? "rollback to" : "release"} savepoint ${savepoint}`, NO_SUCH_SAVEPOINT, notInTransaction);
 
   let result: T;
+  let hasEntered = false;
   try {
-    await (checked.length > 0 ? enterOrAbort(run, claims, checked) : run(`set @fencedlock_claim = ${withClaims(claims)}`));
+    await (checked.length > 0 ? enterIfFresh(run, claims, checked) : run(`set @fencedlock_claim = ${withClaims(claims)}`));
+    hasEntered = true;
     result = await work();
     // Triggers check each write, but the lock of `enter` ends with the transaction.
     if (checked.length > 0) await runOrThrow(run, `release savepoint ${savepoint}`, NO_SUCH_SAVEPOINT, endedEarly);
   } catch (error) {
+    // An error does not abort a transaction here, so a read-only one replaces it until the caller ends that.
+    if (!hasEntered || isLostOwnership(error)) await tryAll(run, "rollback", "start transaction read only");
     await tryAll(run, removeClaims(claims));
     throw error;
   }
@@ -42,19 +46,13 @@ export async function check<T>(run: Run, claims: readonly string[], work: () => 
   return result;
 }
 
-/** An error does not abort a transaction here, so a read-only one replaces it until the caller ends that. */
-async function enterOrAbort(run: Run, claims: readonly string[], checked: readonly string[]): Promise<void> {
+async function enterIfFresh(run: Run, claims: readonly string[], checked: readonly string[]): Promise<void> {
   const fresh = `substring_index(concat_ws(x'0a', ${lines(checked)}, ${FRESH_CLAIMS}), x'0a', 256)`;
   const hasUsedTable = `@fencedlock_savepoints is not null and not (@fencedlock_savepoints <=> ${SAVEPOINTS})`;
   // The second row fails the statement.
   const markFresh = `set @fencedlock_fresh_claim = (select if(@fencedlock_savepoints is null, ${FRESH_CLAIMS}, ${fresh}) union all select null from dual where ${hasUsedTable})`;
-  try {
-    await runOrThrow(run, markFresh, TOO_MANY_ROWS, (cause) => staleSnapshot("check() must precede the first statement that uses a table", cause));
-    await run(enter(claims));
-  } catch (error) {
-    await tryAll(run, "rollback", "start transaction read only");
-    throw error;
-  }
+  await runOrThrow(run, markFresh, TOO_MANY_ROWS, (cause) => staleSnapshot("check() must precede the first statement that uses a table", cause));
+  await run(enter(claims));
 }
 
 function endedEarly(cause: unknown): FencingError {

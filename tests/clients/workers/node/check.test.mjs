@@ -141,6 +141,18 @@ test("with fencing off, check sends nothing, and the test helper fails it", asyn
   await loseOwnership("test/unguarded", () => assert.rejects(holdOff(({ check }) => check(assert.fail, assert.fail)), LostOwnership));
 });
 
+test("a transaction whose refusal is ignored commits nothing", async () => {
+  const work = ({ check }) => async (transaction) => {
+    await insert("before", transaction);
+    await assert.rejects(check(runIn(transaction), isChecked ? assert.fail : () => insert("stale", transaction)), LostOwnership);
+    await assert.rejects(async () => await insert("after", transaction), /transaction is aborted|read only transaction/i);
+  };
+  // Some drivers report that the commit has become a rollback.
+  await hold((held) => takeOver().then(() => stack.transaction(work(held)))).catch((error) => assert.ok(!(error instanceof assert.AssertionError), error));
+  await insert("web");
+  assert.deepEqual(await rows(), [["web", ""]]);
+});
+
 if (isChecked) {
   const waitingTakes = isMySql
     ? "show global status where variable_name = 'Innodb_row_lock_current_waits' and value > 0"
@@ -158,18 +170,6 @@ if (isChecked) {
     await take;
     assert.match(claim, /-checked$/);
     assert.deepEqual(await rows(), [["last", claim]]);
-  });
-
-  test("a transaction whose refusal is ignored commits nothing", async () => {
-    const work = ({ check }) => async (transaction) => {
-      await insert("before", transaction);
-      await assert.rejects(check(runIn(transaction), assert.fail), LostOwnership);
-      await assert.rejects(async () => await insert("after", transaction), /transaction is aborted|read only transaction/i);
-    };
-    // Some drivers report that the commit has become a rollback.
-    await hold((held) => takeOver().then(() => stack.transaction(work(held)))).catch((error) => assert.ok(!(error instanceof assert.AssertionError), error));
-    await insert("web");
-    assert.deepEqual(await rows(), [["web", ""]]);
   });
 }
 
