@@ -74,9 +74,12 @@ final class MySqlSession implements Session {
         entry.endTransaction();
     }
 
-    /** A deadlock ends the transaction, also while a statement is prepared or its rows are streamed. */
+    /**
+     * A deadlock ends the transaction, also while a statement is prepared or its rows are streamed. And {@code enter} checks nothing in a read-only
+     * session, which can become writable without a commit.
+     */
     @Override
-    public void noteError() {
+    public void doubtCheck() {
         entry.forget();
     }
 
