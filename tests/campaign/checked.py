@@ -27,7 +27,8 @@ grant select, insert on {TABLE} to {WORKER};
 
 def declaration(lock: str) -> list[Object]:
     """The lock and its boundary."""
-    kind, section, writers, prefix = ("Postgres", "postgres", "writerRoles", "pg") if lock == CHECKED_POSTGRES_LOCK else ("MySQL", "mysql", "writerUsers", "mysql")
+    is_postgres = lock == CHECKED_POSTGRES_LOCK
+    kind, section, writers, prefix = ("Postgres", "postgres", "writerRoles", "pg") if is_postgres else ("MySQL", "mysql", "writerUsers", "mysql")
     store = {"connection": {"secretKeyRef": {"name": "servers", "key": section}}, "transactions": {}, writers: [WORKER], "patience": "2s"}
     acceptance = manifests.acceptance(["UnclaimedWritesPass"], "each transaction calls enter")
     return manifests.keyed_lock(lock, f"{prefix}-{lock}", {"type": kind, section: store, "riskAcceptance": acceptance})
