@@ -24,6 +24,7 @@ use super::{
         removal::{self, Removed},
         side_effects,
         template::{EVENTS, ROLE, SCHEMA, Template, Version, trigger_definition},
+        visibility,
     },
 };
 
@@ -173,7 +174,7 @@ async fn connect(connection: &ConnectionSource) -> Result<(Session, Option<Strin
 
 /// Only a hint, so a failed read gives none.
 async fn warn_of_other_guards(session: &mut Session) -> Option<String> {
-    let triggers = removal::all_triggers(session).await.ok()?;
+    let triggers = visibility::all_triggers(session).await.ok()?;
     nothing_removed(&triggers.into_iter().take(3).map(|trigger| trigger.name).collect::<Vec<_>>())
 }
 

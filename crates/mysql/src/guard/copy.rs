@@ -12,8 +12,9 @@ use super::{
     ddl::{self, Definer},
     install,
     installed::{CHECKED_DIVIDER, Installed, Record, Trigger, server_process, unless_missing},
-    opening, removal, routines,
+    opening, routines,
     template::{ENTER, LOCK_WAIT, Routine, SCHEMA, Template, guard_of},
+    visibility,
 };
 use crate::connection::{
     error::{Error, Result},
@@ -35,7 +36,7 @@ pub(crate) async fn open(
 ) -> Result<Vec<String>> {
     let all_guards = read_guards(session).await?;
     let has_fences = !all_guards.is_empty();
-    let triggers = removal::all_triggers(session).await?;
+    let triggers = visibility::all_triggers(session).await?;
     let (guards, elsewhere): (Vec<_>, Vec<_>) = all_guards.into_iter().partition(|(template, record)| {
         schema.is_none_or(|schema| is_in(schema, template, record, &triggers))
     });
@@ -179,7 +180,7 @@ async fn open_guard(
 ) -> Result<()> {
     session.lock(&template.install_lock(), LOCK_WAIT).await?;
     let own: Vec<_> = triggers.iter().filter(|trigger| trigger.belongs_to(template)).collect();
-    removal::require_visible(session, &record.tables, &own).await?;
+    visibility::require_visible(session, &record.tables, &own).await?;
     let mut opened = Record { schemas: record.schemas.clone(), is_opened_copy: true, ..Record::default() };
     for trigger in own.iter().filter(|trigger| !trigger.body.contains("declare exit handler")) {
         opened.tables.insert(trigger.table.clone());

@@ -13,8 +13,9 @@ use super::{
     ddl::{self, Definer},
     definer::{DefinerPlan, Definers},
     installed::{GuardRow, Installed, Record, Table, Trigger, is_open, server_process},
-    keys, opening, removal, routines, side_effects,
+    keys, opening, routines, side_effects,
     template::{CHECKED_PROCEDURES, LOCK_WAIT, PROCEDURES, SCHEMA, Template, Version, trigger_definition},
+    visibility,
 };
 use crate::connection::{
     error::{DUPLICATE_ENTRY, Error, Result, TRIGGER_EXISTS},
@@ -345,7 +346,7 @@ async fn release_tables(
     if !template.has_tables {
         // The operator's user may have lost its privileges too early. A hidden trigger would outlive its routines.
         let seen: Vec<_> = installed.own_triggers(template).collect();
-        removal::require_visible(session, &record.tables, &seen).await?;
+        visibility::require_visible(session, &record.tables, &seen).await?;
         for trigger in installed.own_triggers(&template.canary()) {
             ddl::drop_trigger(session, trigger).await?;
         }

@@ -16,3 +16,4 @@ pub(crate) mod removal;
 pub(crate) mod routines;
 pub(crate) mod side_effects;
 pub(crate) mod template;
+pub(crate) mod visibility;

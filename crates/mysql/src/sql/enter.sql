@@ -20,7 +20,7 @@ begin
       end;
     else
       begin
-        declare exit handler for 1792 begin end;
+        declare exit handler for 1792 select count(*) into is_stale from fencedlock.check_marks c where c.id = 0 limit 1 lock in share mode;
         select m.guard, m.is_enforced, m.is_enforced and not (k.guard <=> m.guard and k.claim <=> of_claim) into its_guard, enforced, is_stale
           from fencedlock.check_modes m left join fencedlock.key_fences k force index (primary) on k.id = if(m.is_enforced, @slot@, null)
          where m.key_lock = substring_index(of_claim, '=', 1) and not exists (select 1 from fencedlock.check_marks c where c.id = 0 for update)

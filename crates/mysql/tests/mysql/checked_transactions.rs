@@ -148,6 +148,28 @@ async fn entering_changes_nothing_else_in_its_session() {
     }
 }
 
+/// Without autocommit, a transaction gets its access mode when it first uses a table.
+#[tokio::test]
+async fn a_read_only_transaction_stays_so_after_it_has_entered() {
+    const READ_ONLY: u16 = 1792;
+    let server = Server::new();
+    let defective = server.checking("Enforce").with_defect(
+        "select count(*) into is_stale from fencedlock.check_marks c where c.id = 0 limit 1 lock in share mode",
+        "begin end",
+    );
+    for (backend, expected) in [(server.checking("Enforce"), READ_ONLY), (defective, OK)] {
+        drop(backend.report(&ExamineRequest { repair: true, ..Default::default() }).await);
+        let mut worker = server.session("worker").await;
+        let former = worker.take_checked("k").await.unwrap();
+        worker.take_checked("k").await.unwrap();
+        worker
+            .text(&format!("set autocommit = 0; set session transaction read only; {}", enter(&former)))
+            .await;
+        assert_eq!(worker.code(&format!("set session transaction read write; {INSERT}")).await, expected);
+        worker.text("rollback").await;
+    }
+}
+
 #[tokio::test]
 async fn a_take_waits_for_its_key_and_terminates_only_a_stalled_owner() {
     let server = Server::new();
