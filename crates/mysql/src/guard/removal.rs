@@ -10,7 +10,7 @@ use super::{
     visibility::{all_triggers, require_visible},
 };
 use crate::connection::{
-    error::{Error, Result},
+    error::Result,
     quote::{QualifiedName, list},
     session::Session,
 };
