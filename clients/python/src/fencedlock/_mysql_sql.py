@@ -16,8 +16,7 @@ _QUERY = re.compile(rf"{_START}(\(|(select|insert|update|delete|replace|with|val
 _SETTING = re.compile(rf"{_START}(savepoint|release|show\s+(warnings|errors)|set(?!{_START}(statement|password|default\s+role)\b))\b[^(;]*[\s;]*", _FLAGS)
 # MariaDB accepts this before any statement.
 _OWN_SETTINGS = re.compile(r"^(set statement .*?\bfor\b ?)+", _FLAGS)
-# `enter` checks nothing in a read-only session, which can become writable without a commit.
-_CHANGES_CHECK = re.compile(r"autocommit|@fencedlock|read\s+write|_read_only", _FLAGS)
+_CHANGES_CHECK = re.compile(r"autocommit|@fencedlock", _FLAGS)
 _CONTROL = re.compile(r"(begin(?! not\b)|start transaction|commit|rollback|xa)\b", _FLAGS)
 _IMPLICIT_COMMIT = re.compile(
     r"((create( or replace)?|drop)\b(?! (or replace )?temporary | prepare )|alter|rename|truncate|grant|revoke|(un)?lock|(un)?install"

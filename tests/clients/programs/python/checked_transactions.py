@@ -148,15 +148,6 @@ class PyMySql(Guarded):
             self.execute("select 1")
         self.assertRaisesRegex(FencingError, "transaction API", self.execute, f"rollback to early; {self.insert('unchecked')}")
 
-    def test_a_session_that_stops_being_read_only_is_checked(self) -> None:
-        self.database.autocommit(False)
-        self.execute("set session transaction read only")
-        with self.hold():
-            self.execute("select 1")
-            self.take()
-            self.execute("set session transaction read write")
-            self.assertRaises(LostOwnership, self.execute, self.insert("stale"))
-
     def test_the_statement_after_a_procedure_that_commits_is_checked(self) -> None:
         self.query(f"create procedure commit_{self.key}() commit")
         for begin in [self.database.begin, lambda: self.database.autocommit(False)]:

@@ -119,21 +119,6 @@ public final class CheckedCases extends Cases {
         assertRows();
     }
 
-    public void onMySqlAConnectionThatStopsBeingReadOnlyEntersAgain() throws Exception {
-        hold(key);
-        Connection first = begin(dataSource);
-        Connection second = begin(dataSource);
-        for (Connection connection : new Connection[] {first, second}) {
-            connection.setReadOnly(true);
-            execute(connection, "select 1");
-        }
-        first.setReadOnly(false);
-        execute(second, "set /*M! tx_read_only */ /*!80000 transaction_read_only */ = 0");
-        takeOver(key);
-        assertLost(() -> execute(first, insert("stale")));
-        assertLost(() -> execute(second, insert("stale")));
-    }
-
     public void onMySqlAProcedureThatCommitsEntersAgain() throws Exception {
         execute(dataSource, "create procedure commit_" + key + "() commit");
         hold(key);

@@ -116,15 +116,11 @@ final class FencedConnection {
         }
     }
 
-    void doubtCheck() {
-        if (session != null) {
-            session.doubtCheck();
-        }
-    }
-
     /** Turns a guard's refusal into {@link LostOwnershipException}, and makes sure that its transaction cannot commit. */
     SQLException classify(SQLException error) {
-        doubtCheck();
+        if (session != null) {
+            session.noteError();
+        }
         SQLException classified = LostOwnershipException.classify(error);
         if (classified != error) {
             LostOwnershipException refusal = (LostOwnershipException) classified;

@@ -133,9 +133,6 @@ final class JdbcProxy implements InvocationHandler {
             case "updateRow":
             case "deleteRow":
                 return connection.execute(SqlText.ROW_CHANGE, null, () -> call(method, args));
-            case "setReadOnly":
-                connection.doubtCheck();
-                return call(method, args);
             case "commit":
             case "rollback":
             case "setAutoCommit":

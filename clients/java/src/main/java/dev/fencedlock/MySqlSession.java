@@ -74,12 +74,9 @@ final class MySqlSession implements Session {
         entry.endTransaction();
     }
 
-    /**
-     * A deadlock ends the transaction, also while a statement is prepared or its rows are streamed. And {@code enter} checks nothing in a read-only
-     * session, which can become writable without a commit.
-     */
+    /** A deadlock ends the transaction, also while a statement is prepared or its rows are streamed. */
     @Override
-    public void doubtCheck() {
+    public void noteError() {
         entry.forget();
     }
 

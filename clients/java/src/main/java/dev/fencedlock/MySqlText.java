@@ -7,7 +7,7 @@ import java.util.regex.Pattern;
 final class MySqlText {
     enum Effect {
         NONE,
-        /** A procedure or a prepared statement, which the library cannot see into, or a change of the access mode. */
+        /** A procedure or a prepared statement, which the library cannot see into. */
         MAY_END,
         /** It writes nothing, and must come before the transaction's first statement. */
         CONFIGURES,
@@ -20,7 +20,7 @@ final class MySqlText {
 
     /** MariaDB accepts this before any statement. */
     private static final Pattern SETTINGS = pattern("set\\s+statement\\b.*?\\bfor\\b");
-    private static final Pattern MAY_END = pattern("(\\{\\s*(\\?\\s*=\\s*)?)?(call|execute|unlock)\\b|set\\b.*_read_only\\b");
+    private static final Pattern MAY_END = pattern("(\\{\\s*(\\?\\s*=\\s*)?)?(call|execute|unlock)\\b");
     private static final Pattern CONFIGURES = pattern("set\\s+((session|local|global)\\s+)?transaction\\b");
     private static final Pattern COMMITS = pattern("commit\\b");
     private static final Pattern ROLLS_BACK = pattern("rollback\\b");

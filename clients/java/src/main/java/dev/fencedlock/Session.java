@@ -42,8 +42,8 @@ interface Session {
 
     default void endTransaction() {}
 
-    /** Called after any error of the driver, also from a call that sends no statement of the application, and for a change of the access mode. */
-    default void doubtCheck() {}
+    /** Called after any error of the driver, also from a call that sends no statement of the application. */
+    default void noteError() {}
 
     /** Makes sure that a refused transaction cannot commit. {@code setRollbackOnly} returns true if a transaction manager will roll it back. */
     default void abortAfter(LostOwnershipException refusal, BooleanSupplier setRollbackOnly) throws SQLException {}
