@@ -27,8 +27,8 @@ SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api test-features
 # In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a.
-RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-clients \
-  test-mysql+test-redis,test-helm test-cluster test-campaign e2e+test-demo,test-controllers,test-differential
+RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-redis,test-helm \
+  test-mysql+test-clients test-cluster test-campaign e2e+test-demo,test-controllers,test-differential
 ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER))))),$(sort $(SUITES)))
   $(error RUN_ORDER must name exactly the suites of the groups)
 endif
