@@ -14,7 +14,7 @@ use crate::{
     Session,
     connection::session::is_transient,
     guard::{
-        GuardTemplate, GuardedTable, InstalledGuard, checked,
+        GuardTemplate, GuardedTable, InstalledGuard, check_protocol,
         names::{CHECK_KEY, CONDITION, ENTER, SCHEMA, SWEEP, TAKE, TAKE_KEY},
     },
 };
@@ -113,7 +113,7 @@ pub(crate) async fn read(
         .to_vec();
     if template.layout.lists_no_tables() {
         functions.push(names.plain(ENTER));
-        functions.extend(checked::SHARED_FUNCTIONS.map(str::to_owned));
+        functions.extend(check_protocol::SHARED_FUNCTIONS.map(str::to_owned));
     }
     let writers = &spec.writer_roles;
     let takes = [TAKE, TAKE_KEY].map(|object| names.plain(object)).to_vec();

@@ -1,67 +1,15 @@
-//! The parts of a guard with keys that serve checked transactions. The shared functions `take_checked` and `enter` find
-//! a lock's functions by its name. Nothing else stands between a former owner and the tables, so they are compared
-//! with their templates too.
+//! The steps of an installation, a removal and an examination that concern checked transactions.
 
-use fencedlock_core::{
-    api::GuardMode,
-    util::{digest::sha256, sql::render},
-};
+use fencedlock_core::api::GuardMode;
 use fencedlock_store::StoreError;
 use postgres_protocol::escape::escape_literal;
 
-use super::{layout::Checks, names::ENTER, template::GuardTemplate};
+use super::{
+    check_protocol::{AWAIT_ENFORCE, SUFFIX},
+    layout::Checks,
+    template::GuardTemplate,
+};
 use crate::Session;
-
-/// The end of a claim whose transactions the worker has to check.
-pub(crate) const SUFFIX: &str = "-checked";
-/// The names of the functions that all boundaries share.
-pub(crate) const SHARED_FUNCTIONS: [&str; 2] = [ENTER, "take_checked"];
-/// The setting by which `take_key` recognises a call through `take_checked`.
-pub(super) const CALLER_CHECKS: &str = "fencedlock.caller_checks";
-/// What follows the lock's name in a checked claim that owns no key.
-pub(super) const NO_OWNER: &str = "0@00000000-0000-0000-0000-000000000000-checked";
-/// The beginning of an `enter` that refuses nothing. An installation in mode Enforce waits for its transaction.
-pub(super) const AWAIT_ENFORCE: &str = include_str!("../sql/fragments/await_enforce.plpgsql");
-
-const SHARED_ENTER: &str = include_str!("../sql/transactions/shared_enter.plpgsql");
-const SHARED_TAKE_CHECKED: &str = include_str!("../sql/transactions/shared_take_checked.plpgsql");
-
-/// The state of the [`SHARED_FUNCTIONS`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SharedChecks {
-    Missing,
-    Altered,
-    Intact,
-}
-
-impl SharedChecks {
-    /// The query whose result [`Self::new`] takes.
-    pub(super) fn query() -> String {
-        let hashes = [("@enter_hash@", SHARED_ENTER), ("@take_checked_hash@", SHARED_TAKE_CHECKED)]
-            .map(|(placeholder, body)| (placeholder, escape_literal(&sha256(body))));
-        render(include_str!("../queries/shared_checks.sql"), &hashes)
-    }
-
-    pub(super) const fn new(are_intact: Option<bool>) -> Self {
-        match are_intact {
-            None => Self::Missing,
-            Some(false) => Self::Altered,
-            Some(true) => Self::Intact,
-        }
-    }
-}
-
-/// Returns the SQL that defines the lock's `enter` and the shared functions.
-pub(super) fn functions(template: &GuardTemplate) -> String {
-    let values = [
-        ("@enter_body@", escape_literal(&template.body(ENTER))),
-        ("@shared_enter_body@", escape_literal(SHARED_ENTER)),
-        ("@shared_take_checked_body@", escape_literal(SHARED_TAKE_CHECKED)),
-        ("@are_shared_checks_intact@", SharedChecks::query()),
-    ];
-    let body = template.fill(include_str!("../sql/transactions/functions.plpgsql"), &values);
-    format!("\ndo {};", escape_literal(&body))
-}
 
 /// Returns the SQL that replaces the lock's `take_key` and `enter` when a guard that checks transactions is removed.
 pub(super) fn removed(template: &GuardTemplate) -> String {
@@ -113,4 +61,21 @@ pub(crate) fn require_keys(template: &GuardTemplate) -> Result<(), StoreError> {
         "spec.postgres.transactions: the lock has no keys: set its coordinator.external.epochs to Database, or list \
          tables instead",
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::guard::{layout::Layout, names::ObjectNames};
+
+    #[test]
+    fn no_placeholder_is_left() {
+        let layout = Layout { checks: Checks::Transactions, ..Layout::default() };
+        let template =
+            GuardTemplate::for_reading(ObjectNames::new("team", "db", "lock"), GuardMode::Enforce, layout);
+        let placeholder = regex::Regex::new("@[a-z_]+@").unwrap();
+        for text in [marker(&template), removed(&template), tables_to_lock(&template, "null")] {
+            assert!(!text.is_empty() && !placeholder.is_match(&text), "{text}");
+        }
+    }
 }

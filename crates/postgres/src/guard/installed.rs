@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use tokio_postgres::types::Oid;
 
 use super::{
-    checked::SharedChecks,
+    check_protocol::SharedChecks,
     failure,
     layout::Checks,
     names::{FUNCTIONS, OPENED, ObjectNames},

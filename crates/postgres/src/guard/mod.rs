@@ -2,6 +2,7 @@
 
 pub(crate) mod activate;
 mod borrowed_roles;
+pub(crate) mod check_protocol;
 pub(crate) mod checked;
 pub(crate) mod failure;
 pub(crate) mod install;

@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use postgres_protocol::escape::escape_literal;
 
 use super::{
-    checked::SharedChecks,
+    check_protocol::SharedChecks,
     installed::{FenceRecord, InstalledGuard, KeyState, OPEN, OpenState, RefusedWriter, TakeState},
     names::{FUNCTIONS, HOME, OPENED, ObjectNames, ROLE_SEQUENCES, SCHEMA, TAKE},
     tables::{self, GuardedTable},

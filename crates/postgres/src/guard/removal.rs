@@ -7,7 +7,8 @@ use tokio_postgres::{Transaction, types::Oid};
 
 use super::{
     borrowed_roles::BorrowedRoles,
-    checked::{self, CALLER_CHECKS},
+    check_protocol::CALLER_CHECKS,
+    checked,
     installed::MANUAL_GENERATION,
     layout::Layout,
     names::{CHECK_KEY, CONDITION, ObjectNames, SCHEMA, TAKE, TAKE_KEY, TRIGGER_PREFIX},

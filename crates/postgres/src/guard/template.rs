@@ -10,7 +10,7 @@ use fencedlock_core::{
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 
 use super::{
-    checked,
+    check_protocol::{AWAIT_ENFORCE, NO_OWNER, SHARED_ENTER, SHARED_TAKE_CHECKED, SharedChecks},
     layout::{Checks, Layout, nullable_text},
     names::{
         CHECK_KEY, CONDITION, ENTER, FUNCTIONS, KEY_FUNCTIONS, OPTIONAL_RELATIONS, ObjectNames, RELATIONS,
@@ -182,7 +182,7 @@ impl GuardTemplate {
             ("@observes@", (self.mode == GuardMode::Observe).to_string()),
             // Part of the function's body, so that a change of the shared functions causes an upgrade.
             ("@by_lock@", hash([include_str!("../sql/by_lock.sql")])[..8].to_owned()),
-            ("@no_owner@", escape_literal(checked::NO_OWNER)),
+            ("@no_owner@", escape_literal(NO_OWNER)),
             ("@slots@", SLOTS.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
         ];
@@ -322,7 +322,7 @@ impl GuardTemplate {
             "@require_checks@" => {
                 (has_checked_claims, include_str!("../sql/fragments/require_checks.plpgsql"))
             }
-            "@await_enforce@" => (true, checked::AWAIT_ENFORCE),
+            "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),
             "@record_entry@" => (self.layout.lists_no_tables(), RECORD_ENTRY),
@@ -387,10 +387,22 @@ impl GuardTemplate {
                 self.grant_to_writers(
                     include_str!("../sql/keys/by_lock.plpgsql"),
                     &[format!("execute on function {key_functions}")],
-                ) + &checked::functions(self)
+                ) + &self.check_functions()
             }
         };
         self.fill(&parts.concat(), &values) + &for_owners
+    }
+
+    /// Returns the SQL that defines the lock's `enter` and the shared functions.
+    fn check_functions(&self) -> String {
+        let values = [
+            ("@enter_body@", escape_literal(&self.body(ENTER))),
+            ("@shared_enter_body@", escape_literal(SHARED_ENTER)),
+            ("@shared_take_checked_body@", escape_literal(SHARED_TAKE_CHECKED)),
+            ("@are_shared_checks_intact@", SharedChecks::query()),
+        ];
+        let body = self.fill(include_str!("../sql/transactions/functions.plpgsql"), &values);
+        format!("\ndo {};", escape_literal(&body))
     }
 
     /// Returns the SQL that runs `by_lock`, which defines the functions that find a lock's fences by its name,
@@ -599,8 +611,6 @@ mod tests {
             template.unguarded_take(),
             template.after_removal(),
             template.grant_readers("null"),
-            checked::marker(template),
-            checked::removed(template),
             template.lock_tables("null", Duration::ZERO),
         ] {
             assert_eq!(placeholder.find(&text), None, "{text}");

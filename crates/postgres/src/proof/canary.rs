@@ -12,11 +12,11 @@ use fencedlock_store::{
 };
 use postgres_protocol::escape::escape_literal;
 
-use super::{takes, transaction_probes::enter};
+use super::takes;
 use crate::{
     Session,
     connection::{catch, catch::CaughtError},
-    guard::{Epochs, GuardTemplate, checked, layout::Checks, names::SCHEMA},
+    guard::{Epochs, GuardTemplate, check_protocol, layout::Checks, names::SCHEMA},
     sql_error,
 };
 
@@ -121,8 +121,9 @@ impl<'a> PostgresCanary<'a> {
         let holder = issued.and_then(|(.., claim)| claim.rsplit('@').next()).unwrap_or(holder);
         let foreign = if *foreign { "-other" } else { "" };
         // `enter` ignores any other claim.
-        let needs_suffix = self.template.layout.lists_no_tables() && !holder.ends_with(checked::SUFFIX);
-        let suffix = if needs_suffix { checked::SUFFIX } else { "" };
+        let needs_suffix =
+            self.template.layout.lists_no_tables() && !holder.ends_with(check_protocol::SUFFIX);
+        let suffix = if needs_suffix { check_protocol::SUFFIX } else { "" };
         Some(format!("{}{foreign}={epoch}@{holder}{suffix}", self.template.names.lock))
     }
 
@@ -389,3 +390,8 @@ fn classify(refused: Option<CaughtError>) -> WriteResponse {
 }
 
 impl_canary!(PostgresCanary<'_>);
+
+/// The statement by which a worker checks its transaction.
+pub(super) fn enter(claims: &str) -> String {
+    format!("select {SCHEMA}.enter({})", escape_literal(claims))
+}

@@ -6,21 +6,16 @@ use fencedlock_store::{
 };
 use postgres_protocol::escape::escape_literal;
 
-use super::canary::{PostgresCanary, ROW_KEY};
+use super::canary::{PostgresCanary, ROW_KEY, enter};
 use crate::{
     Session,
     connection::catch,
     guard::{
-        GuardTemplate, checked,
+        GuardTemplate, check_protocol,
         layout::Checks,
         names::{SCHEMA, SWEEP},
     },
 };
-
-/// The statement by which a worker checks its transaction.
-pub(super) fn enter(claims: &str) -> String {
-    format!("select {SCHEMA}.enter({})", escape_literal(claims))
-}
 
 /// Checks that the boundary's own guard refuses a claim that it never issued. That changes nothing, and is not counted.
 pub(crate) async fn on_guard(
@@ -29,7 +24,7 @@ pub(crate) async fn on_guard(
 ) -> Result<ProbeResults, StoreError> {
     let mut answers = ProbeResults::default();
     if template.layout.checks != Checks::Triggers {
-        let claim = format!("{}1@fencedlock-probe{}", template.names.claim_prefix(), checked::SUFFIX);
+        let claim = format!("{}1@fencedlock-probe{}", template.names.claim_prefix(), check_protocol::SUFFIX);
         let begin = "begin isolation level read committed";
         let caught = catch::run(session, begin, &catch::block(None, &enter(&claim)), "rollback").await?;
         let outcome = catch::outcome("a transaction with a fabricated claim", Some("FL002"), caught);
