@@ -393,8 +393,8 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
         }
     }
     if *facts.evidence == Evidence::Unseen {
-        let text = "mode Observe refuses no writes and counts those that mode Enforce would refuse: see \
-                    status.observed of the WriteBoundary";
+        let text = "mode Observe refuses no writes and counts those that mode Enforce would refuse: \
+                    fencedlock status shows the counts";
         return (reason::OBSERVING, text.into());
     }
     if let Some((reason, cause)) = findings.unproven_cause() {
@@ -406,7 +406,7 @@ fn observing(facts: &BoundaryVerdictInput<'_>, seen: &BoundaryEvidence) -> (&'st
             "the operator is installing the guard; no writes are counted yet".into(),
         );
     }
-    let text = "the guard only counts the writes that it would refuse (status.observed): set spec.mode to \
+    let text = "the guard only counts the writes that it would refuse: set spec.mode to \
                 Enforce once fencedlock status reports it as safe";
     (reason::OBSERVING, text.into())
 }
@@ -420,7 +420,7 @@ fn observing_without_counts(spec: &WriteBoundarySpec) -> Option<(&'static str, &
         ))
     } else if spec.observes_by(ObserveBehaviour::ListsUsers) {
         Some((
-            "status.observed lists the Redis users that can write without the lock",
+            "fencedlock status lists the Redis users that can write without the lock",
             "each worker logs in as the lock's owner",
         ))
     } else {
@@ -578,8 +578,8 @@ fn freshness(
     }
     if age > SignedDuration::try_from(max_age).unwrap_or(SignedDuration::MAX) {
         let text = format!(
-            "the last complete proof is from {}, which is older than spec.proof.maxAge ({max_age:?}): see \
-             the GuardInstalled condition for the cause",
+            "the last complete proof is from {}, which is older than spec.proof.maxAge ({max_age:?}): run \
+             fencedlock drill to find the cause",
             proof.at
         );
         return Err((reason::PROOF_EXPIRED, text));

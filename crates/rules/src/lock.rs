@@ -403,9 +403,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
 fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
     let accepted = with_verdict(facts, BoundaryVerdict::RiskAccepted);
     if accepted.is_empty() {
-        let message = "every write boundary refused a former owner in its last complete proof; PROVEN \
-                       shows the age of the oldest proof"
-            .to_owned();
+        let message = "every write boundary refused a former owner in its last complete proof".to_owned();
         return (Verdict::Enforced, reason::ALL_BOUNDARIES_PROVEN, message);
     }
     // List accepted and proven boundaries separately: a proof of one boundary does not cover another.

@@ -119,8 +119,8 @@ impl AccountGuard {
             }
             (GuardMode::Enforce, Some(fence)) => self.audit_and_prove(guard, fence, report).await,
             (GuardMode::Enforce, None) => {
-                let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: see the \
-                               lock's condition EpochActive";
+                let message = "the guard refuses nothing until a pod of the ServiceAccount is activated: check \
+                               that one holds the lock's Lease";
                 Ok(unproven(report, (reason::NOT_ACTIVATED, message.to_owned())))
             }
         }

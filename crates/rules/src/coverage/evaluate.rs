@@ -150,7 +150,7 @@ pub fn limit_detail(coverage: &Coverage) -> Option<String> {
     let targets = coverage.uncovered.as_ref()?.truncated(140);
     let writers = shorten(&coverage.writers.join(" or "), 60);
     let remedy = if coverage.only_awaits_proofs() {
-        "another lock guards each target, but is not proven: check the locks in status.coverage.awaitingProof"
+        "another lock guards each target, but is not proven: fencedlock status lists those locks under Awaits proof"
     } else {
         REMEDY
     };
