@@ -176,6 +176,11 @@ impl Browser {
         self.send_to_element(xpath, "POST", "click", &json!({}));
     }
 
+    /// Opens the `details` element with this ID, which must be closed.
+    pub fn expand(&self, id: &str) {
+        self.click(&format!("//details[@id='{id}' and not(@open)]/summary"));
+    }
+
     pub fn type_text(&self, xpath: &str, text: &str) {
         self.send_to_element(xpath, "POST", "value", &json!({"text": text}));
     }

@@ -84,9 +84,13 @@ impl<'a> Readers<'a> {
 
     /// Waits until all commands report the missing object, and none calls the lock protected.
     async fn until_not_in_force(&self, object: &str) {
-        self.until(object, &["Fenced: Yes", "Fenced:       Yes", "Fenced:       Partly"]).await;
+        self.until(
+            object,
+            &["data-p=\"protected", "data-p=\"partly", "Fenced:       Yes", "Fenced:       Partly"],
+        )
+        .await;
         let page = self.ui.page().await;
-        assert!(page.contains("Unproven <small>GuardNotInForce") && page.contains("Checked "), "{page}");
+        assert!(page.contains("<b>GuardNotInForce</b> <small>checked "), "{page}");
         let (_, status) = self.run(&self.viewer, &["status", self.lock]);
         assert!(status.contains("Verdict:      Unproven (GuardNotInForce)"), "{status}");
         let (code, report) = self.audit();

@@ -107,11 +107,11 @@ async fn user_finds_and_follows_an_unprotected_lock() {
     assert_eq!(browser.address(), home, "the key does not stay in the address");
 
     browser.wait_for_text("Unprotected critical locks");
-    browser.click(&format!("//details[@id='{namespace}/report-writer']/summary"));
     browser.wait_for_text("One worker publishes the monthly report");
-    browser.click(&format!("//details[@id='{namespace}/ledger-import']/summary"));
+    browser.wait_for_text("1 refused");
+    browser.expand(&format!("{namespace}/ledger-import"));
     browser.wait_for_text("worker-b took over from worker-a");
-    browser.wait_for_text("the boundaries refused 1 write");
+    browser.wait_for_text("1 write refused at ledger-db");
 
     // Changes appear without a reload, expanded sections stay open, and user input is rendered as text.
     browser.script("window.loaded = 'once'");
@@ -122,7 +122,6 @@ async fn user_finds_and_follows_an_unprotected_lock() {
     });
     lab.declare_spec("brand-new", spec).await;
     browser.wait_for_text("brand-new");
-    browser.click(&format!("//details[@id='{namespace}/brand-new']/summary"));
     browser.wait_for_text("<img id=injected src=//elsewhere.example>");
     assert!(
         browser.text().contains("<i id=injected>worker-a</i>")
@@ -132,6 +131,13 @@ async fn user_finds_and_follows_an_unprotected_lock() {
         browser.script("return [window.loaded, document.getElementById('injected')]"),
         json!(["once", null])
     );
+
+    // A count leads to its locks.
+    browser.click("//a[@id='count:unneeded']");
+    browser.wait_for_text("Locks 1");
+    assert!(browser.text().contains("cache-rebuild") && !browser.text().contains("brand-new"));
+    browser.click("//a[text()='Show all']");
+    browser.wait_for_text("brand-new");
 
     // The filter is part of the URL, so it can be shared.
     browser.type_text("//input[@name='q']", "report\u{e007}");

@@ -3,7 +3,10 @@
 //! The finding's message describes the fix, and the command shows details or applies it. No suggested command
 //! changes anything without confirmation.
 
-use fencedlock_catalog::findings::{Rule, catalogue as rule, object::LocatedFinding};
+use fencedlock_catalog::findings::{
+    Rule, catalogue as rule,
+    object::{LocatedFinding, ObjectId, SourceLocation},
+};
 use fencedlock_core::{
     api::conditions::reason,
     util::text::{printable, shell_quoted},
@@ -16,19 +19,8 @@ use super::inventory::is_undeclared;
 pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     let is_cluster = located.place.file.is_empty();
     let is_lock = &*located.object.kind == "FencedLock";
-    // Name the context, because the user may switch clusters before pasting the command.
-    let context = located
-        .place
-        .context
-        .as_ref()
-        .map_or_else(String::new, |context| format!(" --context {}", shell_quoted(context)));
-    let lock_command = |command: &str| {
-        format!(
-            "fencedlock {command} {} -n {}{context}",
-            shell_quoted(&located.object.name),
-            shell_quoted(&located.object.namespace)
-        )
-    };
+    let context = context_option(&located.place);
+    let lock_command = |command: &str| lock_command(command, &located.object, &located.place);
     let is_one_of = |rules: &[&Rule]| rules.iter().any(|rule| rule.id == located.finding.rule.id);
     if is_undeclared(located.finding.rule) {
         return if is_cluster {
@@ -63,6 +55,21 @@ pub fn command(located: &LocatedFinding, reason: Option<&str>) -> String {
     if is_one_of(&shown_by_status) { lock_command("status") } else { explain_command(located) }
 }
 
+/// Returns the command that prints the fixes of a lock in a cluster.
+pub(crate) fn fixes(lock: &ObjectId, place: &SourceLocation) -> String {
+    lock_command("status", lock, place) + " --fixes"
+}
+
+fn lock_command(command: &str, lock: &ObjectId, place: &SourceLocation) -> String {
+    let (name, namespace) = (shell_quoted(&lock.name), shell_quoted(&lock.namespace));
+    format!("fencedlock {command} {name} -n {namespace}{}", context_option(place))
+}
+
+/// Names the context, because the user may switch clusters before pasting a command.
+fn context_option(place: &SourceLocation) -> String {
+    place.context.as_ref().map_or_else(String::new, |context| format!(" --context {}", shell_quoted(context)))
+}
+
 /// Returns the command that explains the finding's rule and shows a correct manifest.
 fn explain_command(located: &LocatedFinding) -> String {
     format!("fencedlock audit --explain {}", located.finding.rule.id)
@@ -75,8 +82,6 @@ pub fn path(file: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
-
     use super::*;
 
     fn located_finding(rule: &'static Rule, kind: &str, file: &str) -> LocatedFinding {

@@ -27,6 +27,7 @@ pub struct Coverages {
     pub locks: ByName<Fencing>,
     warnings: ByName<Vec<Condition>>,
     problems: ByName<Vec<Problem>>,
+    reasons: ByName<String>,
     pub(crate) transitions: LeaseTransitions,
 }
 
@@ -76,6 +77,11 @@ impl Coverages {
         self.problems.get(&(lock.namespace.clone(), lock.name.clone())).map_or(&[], Vec::as_slice)
     }
 
+    /// The reason for the operator's verdict on a lock that has recorded problems.
+    pub(crate) fn recorded_reason(&self, lock: &ObjectId) -> Option<&str> {
+        self.reasons.get(&(lock.namespace.clone(), lock.name.clone())).map(String::as_str)
+    }
+
     pub fn extend(&mut self, other: Self) {
         self.boundaries.extend(other.boundaries);
         self.keys.extend(other.keys);
@@ -83,6 +89,7 @@ impl Coverages {
         self.locks.extend(other.locks);
         self.warnings.extend(other.warnings);
         self.problems.extend(other.problems);
+        self.reasons.extend(other.reasons);
         self.transitions.extend(other.transitions);
     }
 
@@ -98,6 +105,9 @@ impl Coverages {
                 recorded::warnings(lock.object.as_ref()?.status.as_ref()?).cloned().collect();
             (!conditions.is_empty()).then(|| (name.clone(), conditions))
         });
+        let reasons = problems.keys().filter_map(|name| {
+            Some((name.clone(), locks.get(name)?.object.as_ref()?.status.as_ref()?.reason.clone()?))
+        });
         let statuses = boundaries
             .iter()
             .filter_map(|(name, boundary)| Some((name, boundary.object.as_ref()?.status.as_ref()?)));
@@ -110,6 +120,7 @@ impl Coverages {
             checked_at,
             locks: ByName::new(),
             warnings: warnings.collect(),
+            reasons: reasons.collect(),
             problems,
             transitions: LeaseTransitions::new(),
         }

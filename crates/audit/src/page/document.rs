@@ -62,7 +62,7 @@ pub(crate) fn render(title: &str, mode: PageMode, header: &Markup, content: &Mar
             }
             body data-live[mode == PageMode::Served] {
                 header {
-                    p.brand { b { "fencedlock" } " " span id="live" role="status" {} }
+                    p.brand { b.icon { "fencedlock" } " " span id="live" role="status" {} }
                     (header)
                 }
                 main id="main" { (content) }

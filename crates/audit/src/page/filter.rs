@@ -7,12 +7,13 @@ use serde::{
     de::value::{Error, StrDeserializer},
 };
 
-use crate::assess::input::EvaluatedLock;
+use super::{protection::Protection, view::LockView};
 
 /// Criteria for the locks to show. The default matches all locks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     pub(super) namespace: String,
+    pub(super) protection: Option<Protection>,
     pub(super) class: Option<LockClass>,
     pub(super) verdict: Option<Verdict>,
     /// Case-insensitive search text.
@@ -33,6 +34,9 @@ impl Filter {
             let value = value.trim();
             match &*name {
                 "namespace" => value.clone_into(&mut filter.namespace),
+                "protection" => {
+                    filter.protection = Protection::ALL.into_iter().find(|one| one.key() == value)
+                }
                 "class" => filter.class = parse_variant(value),
                 "verdict" => filter.verdict = parse_variant(value),
                 "q" => value.clone_into(&mut filter.text),
@@ -50,6 +54,7 @@ impl Filter {
         let page = (self.page > 0).then(|| self.page.to_string());
         let parameters = [
             ("namespace", Some(self.namespace.as_str())),
+            ("protection", self.protection.map(Protection::key)),
             ("class", class.as_deref()),
             ("verdict", verdict.as_deref()),
             ("q", Some(self.text.as_str())),
@@ -67,8 +72,10 @@ impl Filter {
     }
 
     /// Whether a lock matches the filter.
-    pub(super) fn matches_lock(&self, lock: &EvaluatedLock) -> bool {
+    pub(super) fn matches_lock(&self, view: &LockView<'_>) -> bool {
+        let lock = view.lock;
         (self.namespace.is_empty() || *lock.id.namespace == *self.namespace)
+            && self.protection.is_none_or(|protection| view.protection == protection)
             && self.class.is_none_or(|class| lock.class == Some(class))
             && self.verdict.is_none_or(|verdict| lock.judged.verdict == verdict)
             && self.matches_text(|| {
@@ -81,6 +88,7 @@ impl Filter {
                 fields
                     .into_iter()
                     .chain(lock.purpose.as_deref())
+                    .chain(view.problems.iter().flat_map(|problem| [&*problem.reason, &*problem.message]))
                     .chain(owner)
                     .chain(boundaries)
                     .collect::<Vec<_>>()
@@ -91,7 +99,7 @@ impl Filter {
     /// Whether a separately listed finding matches the filter.
     pub(super) fn matches_finding(&self, id: &ObjectId, message: &str) -> bool {
         (self.namespace.is_empty() || *id.namespace == *self.namespace)
-            && (self.class, self.verdict) == (None, None)
+            && (self.protection, self.class, self.verdict) == (None, None, None)
             && self.matches_text(|| format!("{id}\n{message}"))
     }
 
@@ -108,6 +116,7 @@ mod tests {
     fn filter_round_trips_through_the_query_string() {
         let filter = Filter {
             namespace: "prod".into(),
+            protection: Some(Protection::Partly),
             class: Some(LockClass::CorrectnessCritical),
             verdict: Some(Verdict::Violated),
             text: "a&b=c \"ü\" +%".into(),

@@ -28,7 +28,7 @@ pub(super) fn copyable_command(command: &str) -> Markup {
 }
 
 /// Renders the age of the check behind a finding, if there is one.
-pub(super) fn check_age(located: &LocatedFinding, coverages: &Coverages, now: Timestamp) -> Markup {
+fn check_age(located: &LocatedFinding, coverages: &Coverages, now: Timestamp) -> Markup {
     html! {
         @if let Some(at) = coverages.finding_checked_at(located) {
             p { small { "Checked " (age(at, now)) " ago" } }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use fencedlock_core::api::{LockClass, Verdict};
 use maud::{Markup, html};
 
-use super::{filter::Filter, html::text, lock::class_label};
+use super::{filter::Filter, html::text, lock::class_label, protection::Protection};
 
 const CLASSES: [LockClass; 2] = [LockClass::CorrectnessCritical, LockClass::EfficiencyOnly];
 const VERDICTS: [Verdict; 7] = [
@@ -23,6 +23,8 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     let selected = Some(filter.namespace.as_str()).filter(|selected| !namespaces.contains(selected));
     let namespaces = selected.into_iter().chain(namespaces.iter().copied()).filter(|name| !name.is_empty());
     let namespaces = namespaces.map(|name| option(name, name, filter.namespace == name));
+    let protections =
+        Protection::ALL.map(|one| option(one.key(), one.label(), filter.protection == Some(one)));
     let classes = CLASSES
         .map(|class| option(&format!("{class:?}"), class_label(Some(class)), filter.class == Some(class)));
     let verdicts = VERDICTS.map(|verdict| {
@@ -31,10 +33,14 @@ pub(crate) fn render(filter: &Filter, namespaces: &BTreeSet<&str>) -> Markup {
     });
     html! {
         form id="filter" role="search" aria-label="Filter" {
+            label.search {
+                "Search " input type="search" name="q" placeholder="Lock, owner or problem" value=(text(&filter.text));
+            }
+            " "
             (select("Namespace", "namespace", namespaces))
+            (select("Protection", "protection", protections))
             (select("Class", "class", classes))
             (select("Verdict", "verdict", verdicts))
-            label { "Text " input type="search" name="q" value=(text(&filter.text)); } " "
             button { "Show" } " "
             a href="?" { "Show all" } " "
             output id="shown" {}

@@ -1,9 +1,11 @@
-//! Renders audit results as HTML for on-call engineers: problems first, then each lock with a timeline of its
-//! owners. Start with [`render`].
+//! Renders audit results as a dashboard for on-call engineers: the counts, the problems, then each lock with a
+//! timeline of its owners. Start with [`render`].
 //!
 //! All values from objects are escaped; see `html`. Evaluating locks, reading clusters or files, and serving
 //! HTTP belong elsewhere.
 
+mod boundaries;
+mod counts;
 mod document;
 pub mod drill;
 mod filter;
@@ -15,7 +17,10 @@ mod locks;
 mod overview;
 mod owners;
 mod problems;
+mod protection;
+mod refusals;
 mod timeline;
+mod view;
 
 pub(crate) use document::login_required;
 pub use document::{PageMode, SCRIPT, STYLE, content_security_policy};

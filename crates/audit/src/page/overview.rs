@@ -1,12 +1,10 @@
 //! Groups locks by urgency and computes the page's headline. Performs no I/O.
 
 use fencedlock_catalog::findings::Severity;
-use fencedlock_core::{
-    api::{LockClass, Verdict, conditions::Truth},
-    util::text::plural,
-};
+use fencedlock_core::{api::conditions::Truth, util::text::plural};
 
-use crate::assess::input::{Assessment, EvaluatedLock};
+use super::{protection::Protection, view::LockView};
+use crate::assess::input::Assessment;
 
 /// The section of the page in which a lock appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,45 +13,70 @@ pub(super) enum PageSection {
     Unprotected,
     /// The boundaries may refuse a former owner, but a problem prevents the proof.
     Unproven,
-    /// The lock has no known problem or is efficiency-only.
+    /// The lock has a problem that its badge does not show, such as an application that is locked out.
+    Faulty,
+    /// The lock has no known problem.
     Other,
 }
 
 impl PageSection {
-    /// Groups a lock by its verdict. An unclassified lock is treated as critical.
-    pub(super) fn for_lock(lock: &EvaluatedLock) -> Self {
-        match (lock.judged.compliant, lock.judged.verdict) {
-            (Truth::False, _) if lock.class == Some(LockClass::EfficiencyOnly) => Self::Other,
-            (Truth::False, Verdict::Unproven) => Self::Unproven,
-            (Truth::False, _) => Self::Unprotected,
+    pub(super) const ALL: [Self; 4] = [Self::Unprotected, Self::Unproven, Self::Faulty, Self::Other];
+
+    pub(super) fn for_lock(view: &LockView<'_>) -> Self {
+        match view.protection {
+            Protection::Unprotected => Self::Unprotected,
+            Protection::Unproven if view.lock.judged.compliant != Truth::Unknown => Self::Unproven,
+            _ if view.has_fault() => Self::Faulty,
             _ => Self::Other,
         }
     }
 }
 
-/// Returns a one-sentence summary and whether it reports a problem. It covers all locks, regardless of the
-/// filter.
-pub(super) fn headline(assessment: &Assessment) -> (String, bool) {
-    let count = |predicate: &dyn Fn(&EvaluatedLock) -> bool| {
-        assessment.locks.iter().filter(|lock| predicate(lock)).count()
+/// Whether a headline is good or bad news.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tone {
+    Bad,
+    Neutral,
+    Good,
+}
+
+/// Summarises all locks in one sentence, regardless of the filter.
+pub(super) fn headline(assessment: &Assessment, locks: &[LockView<'_>]) -> (String, Tone) {
+    if let Some(problem) = worst_problem(assessment, locks) {
+        return (problem, Tone::Bad);
+    }
+    let [pending, on_trial] = [Protection::Unproven, Protection::OnTrial].map(|kind| count(locks, kind));
+    let text = if pending > 0 {
+        format!("{} without a first proof", plural(pending, "critical lock"))
+    } else if on_trial > 0 {
+        format!("{} on trial, and not protected yet", critical_locks_are(on_trial))
+    } else if count(locks, Protection::RiskAccepted) + count(locks, Protection::Partly) > 0 {
+        "Every declared critical lock is enforced, or its risk is accepted".to_owned()
+    } else if count(locks, Protection::Protected) > 0 {
+        return ("Every declared critical lock is enforced".to_owned(), Tone::Good);
+    } else {
+        "No critical lock is declared".to_owned()
     };
-    let critical = |count: usize| plural(count, "critical lock");
-    let verb = |count: usize| if count == 1 { "is" } else { "are" };
-    let unprotected = count(&|lock| PageSection::for_lock(lock) == PageSection::Unprotected);
-    let unproven = count(&|lock| PageSection::for_lock(lock) == PageSection::Unproven);
+    (text, Tone::Neutral)
+}
+
+fn worst_problem(assessment: &Assessment, locks: &[LockView<'_>]) -> Option<String> {
+    let in_section = |section| locks.iter().filter(|view| PageSection::for_lock(view) == section).count();
+    let [unprotected, unproven] =
+        [Protection::Unprotected, Protection::Unproven].map(|kind| count(locks, kind));
     if unprotected > 0 {
         let suffix = if unproven == 0 {
             String::new()
         } else {
             format!(", {unproven} more {} not proven to be", verb(unproven))
         };
-        return (format!("{} {} not protected{suffix}", critical(unprotected), verb(unprotected)), true);
+        return Some(format!("{} not protected{suffix}", critical_locks_are(unprotected)));
     }
-    if unproven > 0 {
-        return (format!("{} {} not proven to be protected", critical(unproven), verb(unproven)), true);
+    if in_section(PageSection::Unproven) > 0 {
+        return Some(format!("{} not proven to be protected", critical_locks_are(unproven)));
     }
     if assessment.is_old {
-        return ("The current state of the critical locks is unknown".to_owned(), true);
+        return Some("The current state of the critical locks is unknown".to_owned());
     }
     let errors = assessment
         .findings
@@ -61,18 +84,20 @@ pub(super) fn headline(assessment: &Assessment) -> (String, bool) {
         .filter(|finding| finding.excused.is_none() && finding.finding.severity == Severity::Error)
         .count();
     if errors > 0 {
-        return (format!("{} to fix", plural(errors, "error")), true);
+        return Some(format!("{} to fix", plural(errors, "error")));
     }
-    let pending = count(&|lock| lock.judged.compliant == Truth::Unknown);
-    let is_any = |verdict: Verdict| assessment.locks.iter().any(|lock| lock.judged.verdict == verdict);
-    let text = if pending > 0 {
-        format!("{} without a first proof", critical(pending))
-    } else if is_any(Verdict::RiskAccepted) {
-        "Every declared critical lock is enforced, or its risk is accepted".to_owned()
-    } else if is_any(Verdict::Enforced) {
-        "Every declared critical lock is enforced".to_owned()
-    } else {
-        "No critical lock is declared".to_owned()
-    };
-    (text, false)
+    let faulty = in_section(PageSection::Faulty);
+    (faulty > 0).then(|| format!("{} with a problem", plural(faulty, "lock")))
+}
+
+fn count(locks: &[LockView<'_>], protection: Protection) -> usize {
+    locks.iter().filter(|view| view.protection == protection).count()
+}
+
+fn critical_locks_are(count: usize) -> String {
+    format!("{} {}", plural(count, "critical lock"), verb(count))
+}
+
+const fn verb(count: usize) -> &'static str {
+    if count == 1 { "is" } else { "are" }
 }

@@ -1,14 +1,39 @@
-//! Renders a lock's timeline as a table with one row per term on a shared time axis. Each graphic has a text
-//! equivalent beside it.
+//! Renders a lock's timeline: as a strip in its summary, and as a table with one row per term on a shared time
+//! axis. Each graphic has a text equivalent beside it.
 
-use fencedlock_core::util::text::age;
+use fencedlock_core::util::text::{age, plural};
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::{
     html::{isolated, utc},
+    refusals::{Refusal, write_count},
     timeline::{Lane, Position, RefusalsInTerm, Span, Timeline},
 };
+
+/// Renders all terms in one line, with a mark for each refusal, and the totals.
+pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal<'_>]) -> Markup {
+    let lanes = timeline.map_or(&[][..], |timeline| timeline.lanes.as_slice());
+    // A term keeps the count of the one that follows it. Where it does, a boundary's report would repeat it.
+    let is_kept = |refusal: &Refusal<'_>| {
+        lanes.windows(2).any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
+    };
+    let reported = refusals.iter().filter(|refusal| !is_kept(refusal)).map(|refusal| refusal.count);
+    let refused =
+        lanes.iter().filter_map(|lane| lane.term.refused).chain(reported).fold(0, u64::saturating_add);
+    let earlier =
+        lanes.iter().filter_map(|lane| lane.refused).filter(|kept| kept.count > 0 && kept.last.is_none());
+    html! {
+        @if let Some(timeline) = timeline {
+            svg aria-hidden="true" {
+                @for lane in lanes { (bar(owner_class(lane), lane.worked)) }
+                @for at in earlier.map(middle).chain(timeline.refusals.iter().copied()) { circle cx=(percent(at)) {} }
+            }
+            small { (plural(lanes.len(), "term")) }
+        }
+        @if refused > 0 { " " small.refused { (refused) " refused" } }
+    }
+}
 
 /// Renders the timeline, preceded by a summary of the last takeover.
 pub(crate) fn render(timeline: &Timeline<'_>, now: Timestamp) -> Markup {
@@ -34,13 +59,13 @@ pub(crate) fn render(timeline: &Timeline<'_>, now: Timestamp) -> Markup {
             span { i.o {} " owned the lock" } " "
             span { i.w {} " waited for its grant" } " "
             span { i.a {} " a fence moved" } " "
-            span { i.r { "✕" } " writes of any client refused during the next term" } " "
+            span { i.r {} " writes of any client refused in the next term" } " "
             span { "Long intervals are compressed." }
         }
     }
 }
 
-/// Summarises the last takeover and the writes refused since.
+/// Summarises the last takeover.
 fn takeover_summary(previous: &Lane<'_>, last: &Lane<'_>, now: Timestamp) -> Markup {
     html! {
         p {
@@ -51,15 +76,8 @@ fn takeover_summary(previous: &Lane<'_>, last: &Lane<'_>, now: Timestamp) -> Mar
                 (None, None) => { "All owners were fenced" }
             }
             " " (age(last.term.began.0, now)) " ago."
-            @if let Some(refused) = previous.refused.filter(|refused| refused.count > 0) {
-                " Since then, the boundaries refused " (write_count(refused.count)) " from all clients."
-            }
         }
     }
-}
-
-pub(super) fn write_count(count: u64) -> String {
-    if count == 1 { "1 write".to_owned() } else { format!("{count} writes") }
 }
 
 fn row(lane: &Lane<'_>) -> Markup {
@@ -73,9 +91,9 @@ fn row(lane: &Lane<'_>) -> Markup {
             td {
                 (utc(start))
                 @match &term.active {
-                    Some(active) if active.0 > start => { ", admitted " (age(start, active.0)) " later" }
+                    Some(active) if active.0 > start => { " " small { "admitted " (age(start, active.0)) " later" } }
                     Some(_) => {}
-                    None => { ", never admitted" }
+                    None => { " " small { "never admitted" } }
                 }
             }
             td {
@@ -87,7 +105,7 @@ fn row(lane: &Lane<'_>) -> Markup {
             }
             td {
                 @match lane.refused {
-                    Some(refused) if refused.count > 0 => { (write_count(refused.count)) }
+                    Some(refused) if refused.count > 0 => { b.refused { (write_count(refused.count)) } }
                     Some(_) => { "none" }
                     None if lane.taken_over.is_some() => { "unknown" }
                     // Leave the cell empty, so that it gets no label in the mobile layout.
@@ -99,30 +117,35 @@ fn row(lane: &Lane<'_>) -> Markup {
 }
 
 fn graphic(lane: &Lane<'_>) -> Markup {
-    let percent = |position: Position| format!("{position:.1}%");
     let refused = lane.refused.filter(|refused| refused.count > 0);
-    let bars = [
-        ("w", lane.waited),
-        (if lane.is_current { "p" } else { "o" }, lane.worked),
-        ("r", refused.map(|refused| refused.within)),
-    ];
     html! {
         svg aria-hidden="true" {
-            @for (class, span) in bars {
-                @if let Some(Span { from, to }) = span {
-                    rect class=(class) x=(percent(from)) width=(percent(to - from)) {}
-                }
-            }
+            (bar("w", lane.waited))
+            (bar(owner_class(lane), lane.worked))
+            (bar("r", refused.map(|refused| refused.within)))
             @for position in &lane.admitted { rect.a x=(percent(*position)) {} }
-            @if let Some(position) = lane.taken_over { rect.t x=(percent(position)) {} }
             @if let Some(refused) = refused {
-                text x=(percent(label_position(refused))) y="14" { "✕ " (refused.count) " refused" }
+                circle cx=(percent(refused.last.unwrap_or_else(|| middle(refused)))) {}
             }
         }
     }
 }
 
-/// Places the count after the owner's bar and away from the edges, so that it is neither covered nor cut off.
-fn label_position(RefusalsInTerm { within, last, .. }: RefusalsInTerm) -> Position {
-    last.unwrap_or_else(|| f64::midpoint(within.from, within.to)).max(within.from + 11.0).clamp(8.0, 92.0)
+const fn owner_class(lane: &Lane<'_>) -> &'static str {
+    if lane.is_current { "p" } else { "o" }
+}
+
+fn bar(class: &'static str, span: Option<Span>) -> Markup {
+    html! {
+        @if let Some(Span { from, to }) = span { rect class=(class) x=(percent(from)) width=(percent(to - from)) {} }
+    }
+}
+
+/// The position for refusals whose time is no longer known.
+fn middle(refused: RefusalsInTerm) -> Position {
+    f64::midpoint(refused.within.from, refused.within.to)
+}
+
+fn percent(position: Position) -> String {
+    format!("{position:.1}%")
 }

@@ -1,49 +1,81 @@
 //! Renders a lock's problems and their fixes.
 
-use fencedlock_catalog::findings::object::ObjectId;
+use fencedlock_catalog::findings::object::FindingExemption;
 use fencedlock_core::{
     api::{Fix, Problem},
-    util::text::{age, shell_quoted},
+    util::text::age,
 };
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::{
     findings::copyable_command,
-    html::{isolated, text},
+    html::{isolated, text, utc},
+    protection::is_expected,
+    view::LockView,
 };
+use crate::next_step;
 
-pub(super) fn list(lock: &ObjectId, problems: &[Problem], now: Timestamp) -> Markup {
-    let command = format!(
-        "fencedlock status {} -n {} --fixes",
-        shell_quoted(&lock.name),
-        shell_quoted(&lock.namespace)
-    );
+pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
+    let LockView { lock, finding, problems, .. } = view;
+    let starts_with_fix = problems.first().is_some_and(|problem| problem.fix.is_some());
+    // An addition becomes a patch only together with the object's present fields.
+    let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
+    let needs_patch = fixes.any(|fix| fix.spec.is_some() || fix.helm_values.is_some());
     html! {
-        @if !problems.is_empty() {
-            ol.said {
-                @for problem in problems {
-                    li {
-                        b { (text(&problem.reason)) }
-                        @if let Some(boundary) = &problem.boundary { " at write boundary " (isolated(boundary)) }
-                        @if let Some(at) = &problem.checked_at { " " small { "checked " (age(at.0, now)) " ago" } }
-                        p dir="auto" { (text(&problem.message)) }
-                        @if let Some(fix) = &problem.fix { (describe(fix)) }
-                    }
+        @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, now)) } } }
+        @if let Some(finding) = finding {
+            @match &finding.excused {
+                Some(FindingExemption::Suppressed { reason, until }) => {
+                    p.why { "Suppressed until " (utc(*until)) ": " (isolated(reason)) }
                 }
+                Some(FindingExemption::Known) => { p.why { "Listed in the baseline." } }
+                None => {}
+            }
+            @if !starts_with_fix {
+                (labelled("Next step", &copyable_command(&next_step::command(finding, Some(lock.judged.reason)))))
             }
         }
-        @if problems.iter().any(|problem| problem.fix.is_some()) { (copyable_command(&command)) }
+        @if needs_patch {
+            (labelled("Print the patches", &copyable_command(&next_step::fixes(&lock.id, &lock.place))))
+        }
+    }
+}
+
+fn item(problem: &Problem, now: Timestamp) -> Markup {
+    html! {
+        li class=[is_expected(&problem.reason).then_some("expected")] {
+            b { (text(&problem.reason)) }
+            @if let Some(boundary) = &problem.boundary { " at " (isolated(boundary)) }
+            @if let Some(at) = &problem.checked_at { " " small { "checked " (age(at.0, now)) " ago" } }
+            p dir="auto" { (text(&problem.message)) }
+            @if let Some(fix) = &problem.fix { (describe(fix)) }
+        }
     }
 }
 
 fn describe(fix: &Fix) -> Markup {
-    let additions = [("Add to the spec: ", &fix.spec), ("Add to the Helm values: ", &fix.helm_values)];
+    let scripts = [("Run this SQL", &fix.sql), ("Run", &fix.command)];
+    let additions = [("Add to the spec", &fix.spec), ("Add to the Helm values", &fix.helm_values)];
     html! {
-        @if fix.accepts_risk { p { small.bad { "This fix accepts a risk instead of removing it." } } }
-        @for line in fix.sql.iter().chain(&fix.command).flat_map(|lines| lines.lines()) { (copyable_command(line)) }
+        @if fix.accepts_risk { p.risk { "This fix accepts a risk instead of removing it." } }
+        @for (label, script) in scripts {
+            @if let Some(script) = script { (labelled(label, &copyable_script(script))) }
+        }
         @for (label, addition) in additions {
-            @if let Some(addition) = addition { p.next { (label) code { (text(addition)) } } }
+            @if let Some(addition) = addition { (labelled(label, &html! { p.next { code { (text(addition)) } } })) }
         }
     }
+}
+
+/// Renders several lines with one copy button.
+fn copyable_script(script: &str) -> Markup {
+    let script = script.lines().map(text).collect::<Vec<_>>().join("\n");
+    html! {
+        p.next { code { (script) } " " button.copy type="button" aria-label={ "Copy " (script) } { "Copy" } }
+    }
+}
+
+fn labelled(label: &'static str, content: &Markup) -> Markup {
+    html! { div.step { small { (label) } " " (content) } }
 }

@@ -35,7 +35,7 @@ document.querySelectorAll("details[open]").forEach(unfold);
 if (form && !isServed) {
   let rows;
   const show = () => {
-    const { namespace, class: of, verdict, q } = Object.fromEntries(new FormData(form));
+    const { namespace, protection, class: of, verdict, q } = Object.fromEntries(new FormData(form));
     const text = q.trim().toLowerCase();
     rows ??= Array.from(main().querySelectorAll("[data-n]"), (row) => {
       const closed = row.querySelector("noscript")?.textContent ?? "";
@@ -43,8 +43,8 @@ if (form && !isServed) {
     });
     const counts = new Map(Array.from(main().querySelectorAll("section, .list"), (part) => [part, 0]));
     let shown = 0;
-    for (const [row, { n, c = "", v = "" }, said] of rows) {
-      const fits = (!namespace || n === namespace) && (!of || c === of) && (!verdict || v === verdict) && said.includes(text);
+    for (const [row, { n, p = "", c = "", v = "" }, said] of rows) {
+      const fits = (!namespace || n === namespace) && (!protection || p === protection) && (!of || c === of) && (!verdict || v === verdict) && said.includes(text);
       if (row.hidden === fits) row.hidden = !fits;
       shown += fits && row.classList.contains("lock");
       if (fits) counts.set(row.parentNode, counts.get(row.parentNode) + 1);
@@ -104,7 +104,9 @@ if (isServed) {
   const replace = (fresh, isWhole) => {
     const top = at();
     const place = top?.getBoundingClientRect().top;
+    const tile = document.activeElement?.closest("#said a");
     document.getElementById("said").replaceWith(fresh.getElementById("said"));
+    if (tile) document.getElementById(tile.id)?.focus({ preventScroll: true });
     // Whoever does not see the new headline hears it.
     if (document.title !== fresh.title) news.textContent = `: ${(document.title = fresh.title)}`;
     if (isWhole) replaceLocks(fresh);
@@ -128,7 +130,7 @@ if (isServed) {
         if (!answer.ok) throw answer.status;
         const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
         // Whoever presses something presses that, and whoever marks a text to copy it keeps it.
-        while (main().matches(":active")) await pause(100);
+        while (document.querySelector("#main:active, #said:active")) await pause(100);
         isPaused = isSelected();
         replace(fresh, !isPaused);
         if (!isPaused) shown = new Date();

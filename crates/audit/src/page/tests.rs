@@ -1,7 +1,7 @@
 use std::{collections::BTreeSet, env, fs};
 
 use fencedlock_catalog::findings::object::{LocatedFinding, SourceLocation};
-use fencedlock_rules::drill;
+use fencedlock_rules::{drill, installation::Installation};
 use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::{SignedDuration, Timestamp},
@@ -11,10 +11,13 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::assess::{
+    cluster::StatusTimes,
     coverage::Coverages,
     input::{Assessment, AuditInput, AuditOptions},
     read,
 };
+
+mod dashboard;
 
 /// Hostile user input with markup, quotes and a bidirectional override.
 const HOSTILE_TEXT: &str = "<script>alert(1)</script>\"'&\u{202e}</style>--><a href=javascript:x onclick=x>";
@@ -207,8 +210,8 @@ fn page_lists_problems_first() {
         "fencedlock drill stock-sync -n shop",
         "mail-queue",
         "ledger-import</bdi>",
-        "<bdi>worker-b</bdi> took over from <bdi>worker-a</bdi> 3m ago. ",
-        "Since then, the boundaries refused 3 writes from all clients.",
+        "<bdi>worker-b</bdi> took over from <bdi>worker-a</bdi> 3m ago.",
+        "<b>3 writes refused</b> at <bdi>ledger-db</bdi>",
     ] {
         let at =
             rest.find(expected).unwrap_or_else(|| panic!("{expected:?} is missing, or too early in\n{page}"));
@@ -224,7 +227,8 @@ fn a_finding_joins_its_lock_by_rule_whatever_its_words() {
     };
     assessment.findings.iter_mut().find(is_violation).unwrap().finding.message = "reworded".into();
     let page = page(&assessment, "", PageMode::File);
-    assert!(!page.contains("reworded") && page.contains("fencedlock status invoice-run -n shop"), "{page}");
+    assert!(page.contains("<b>BoundaryViolated</b><p dir=\"auto\">reworded<"), "{page}");
+    assert_eq!(page.matches("reworded").count(), 1, "{page}");
 }
 
 /// The headline reports the most severe state, and never describes an unenforced lock as enforced.
@@ -246,10 +250,9 @@ fn headline_reflects_the_worst_lock() {
         assert!(page.contains(&format!("<title>{headline}</title>")), "{headline}: {page}");
     }
     assessment.is_old = true;
-    assert!(
-        page(&assessment, "", PageMode::Served)
-            .contains("<h1 class=\"bad\">✕ The current state of the critical locks is unknown</h1>")
-    );
+    assert!(page(&assessment, "", PageMode::Served).contains(
+        "data-stale><h1 class=\"icon unprotected\">The current state of the critical locks is unknown</h1>"
+    ));
     let pending = assess(&[cluster()[0].clone(), cluster()[1].clone()], false);
     assert!(page(&pending, "", PageMode::File).contains("<h1>1 critical lock without a first proof</h1>"));
 }
@@ -361,7 +364,7 @@ fn page_size_is_bounded_for_ten_thousand_locks() {
         lock.id.name = format!("lock-{index:04}").into();
     }
     let whole = page(&assessment, "", PageMode::File);
-    assert!(whole.len() / 10_000 < 4_000, "{} bytes for each", whole.len() / 10_000);
+    assert!(whole.len() / 10_000 < 4_500, "{} bytes for each", whole.len() / 10_000);
     if let Some(file) = env::var_os("PAGE_OF_MANY") {
         fs::write(file, &whole).unwrap();
     }
@@ -439,9 +442,14 @@ fn content_security_policy_matches_the_page() {
 #[test]
 fn warnings_and_check_times_appear_under_a_good_verdict() {
     let page = page_with_problems(&json!([]));
-    for expected in
-        ["✓ Enforced", "Reachable=False", "LeaseRenewed=False", "CanTerminateOwner=False", "checked 42s ago"]
-    {
+    for expected in [
+        ">Protected</span> <span",
+        "1 lock with a problem",
+        "<b>NotReachable</b>",
+        "<b>NotLeaseRenewed</b>",
+        "<b>NotCanTerminateOwner</b>",
+        "checked 42s ago",
+    ] {
         assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
     }
 }
@@ -461,12 +469,8 @@ fn problems_appear_with_their_fixes() {
 
 /// The page of an `Enforced` lock with three false conditions.
 fn page_with_problems(problems: &serde_json::Value) -> String {
-    use fencedlock_rules::installation::Installation;
-
-    use crate::assess::cluster::StatusTimes;
-
     let failed = |type_: &str| {
-        json!({"type": type_, "status": "False", "reason": "R", "message": HOSTILE_TEXT,
+        json!({"type": type_, "status": "False", "reason": format!("Not{type_}"), "message": HOSTILE_TEXT,
             "lastTransitionTime": "2026-12-04T11:59:00Z"})
     };
     let mut status = owned_status(7, "w", "Enforced", "AllBoundariesProven", &json!([]));
@@ -477,12 +481,19 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
         lock("a", "CorrectnessCritical", "p", &["db"], &status),
         database("db", "a", (7, "w"), "2026-12-04T11:59:00Z", &extra),
     ];
+    let page = cluster_page(&objects, "", PageMode::Served);
+    assert_escaped(&page, 1);
+    page
+}
+
+/// Renders objects as a cluster audit does, with their problems and times of check.
+fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     let items =
         objects.iter().filter_map(|object| read::extract(object, &SourceLocation::default(), &"".into()));
     let times = objects.iter().map(|object| (read::object_id(object, &"".into()), StatusTimes::of(object)));
     let installation = Installation { leases: Ok(Vec::new()), guards: [].into() };
-    let input =
-        AuditInput::from_cluster(String::new(), items.collect(), &times.collect(), &installation, now());
+    let scope = "context production, all namespaces".to_owned();
+    let input = AuditInput::from_cluster(scope, items.collect(), &times.collect(), &installation, now());
     let options = AuditOptions {
         now: now(),
         soon: SignedDuration::ZERO,
@@ -490,8 +501,9 @@ fn page_with_problems(problems: &serde_json::Value) -> String {
         baseline: None,
         severities: [].into(),
     };
-    let (assessment, coverages) = input.evaluate(&options);
-    let page = render(&assessment, &coverages, now(), &Filter::default(), PageMode::Served);
-    assert!(!page.contains("<script>alert"), "{page}");
-    page
+    let (mut assessment, coverages) = input.evaluate(&options);
+    // The sample has no operator, and so no heartbeat.
+    assessment.unread.clear();
+    assessment.is_old = false;
+    render(&assessment, &coverages, now(), &Filter::from_query(filter), mode)
 }

@@ -6,6 +6,7 @@
 use fencedlock_core::api::OwnerTerm;
 use k8s_openapi::jiff::Timestamp;
 
+use super::refusals::Refusal;
 use crate::assess::details::{EvaluatedBoundary, Ownership};
 
 /// A position on the axis, as a percentage of its width.
@@ -22,6 +23,8 @@ pub(super) struct Span {
 #[derive(Debug)]
 pub(crate) struct Timeline<'a> {
     pub(super) lanes: Vec<Lane<'a>>,
+    /// The positions of the refusals that the boundaries still report.
+    pub(super) refusals: Vec<Position>,
     /// The start of the axis, which ends at `to`.
     pub from: Timestamp,
     pub(super) to: Timestamp,
@@ -92,9 +95,10 @@ impl Axis {
 
 impl<'a> Timeline<'a> {
     /// Lays out a lock's ownership history. Returns `None` if no term is recorded.
-    pub(crate) fn new(
+    pub(super) fn new(
         ownership: &'a Ownership,
         boundaries: &[EvaluatedBoundary],
+        refusals: &[Refusal<'_>],
         now: Timestamp,
     ) -> Option<Self> {
         let terms: Vec<_> = ownership.terms.iter().rev().collect();
@@ -112,7 +116,6 @@ impl<'a> Timeline<'a> {
                 .or_else(|| (current_epoch == Some(term.epoch)).then_some(now))
         };
         let fences = || boundaries.iter().filter_map(|boundary| boundary.seen.as_ref()?.fence.as_ref());
-        let refusals = || boundaries.iter().filter_map(|boundary| boundary.seen.as_ref()?.refused.as_ref());
         let is_known = |epoch| terms.iter().any(|term| term.epoch == epoch);
 
         let term_times = terms
@@ -122,10 +125,11 @@ impl<'a> Timeline<'a> {
         let fence_times = fences()
             .filter(|fence| is_known(fence.epoch))
             .filter_map(|fence| Some(fence.activated_at.as_ref()?.0));
-        let refusal_times = refusals().filter(|refused| is_known(refused.epoch)).map(|refused| refused.at.0);
+        let refusal_times =
+            || refusals.iter().filter(|refused| is_known(refused.epoch)).map(|refused| refused.at);
         // Omit events that precede the first recorded term.
         let axis = Axis::new(
-            term_times.chain(fence_times).chain(refusal_times).filter(|time| *time >= from).collect(),
+            term_times.chain(fence_times).chain(refusal_times()).filter(|time| *time >= from).collect(),
         );
 
         let refused_after = |index: usize| {
@@ -135,8 +139,8 @@ impl<'a> Timeline<'a> {
             if let Some(count) = terms[index].refused {
                 return Some(RefusalsInTerm { count, within, last: None });
             }
-            let during_next_term = || refusals().filter(|refused| refused.epoch == next.epoch);
-            let last = during_next_term().map(|refused| refused.at.0).max()?;
+            let during_next_term = || refusals.iter().filter(|refused| refused.epoch == next.epoch);
+            let last = during_next_term().map(|refused| refused.at).max()?;
             Some(RefusalsInTerm {
                 count: during_next_term().map(|refused| refused.count).sum(),
                 within,
@@ -163,7 +167,8 @@ impl<'a> Timeline<'a> {
         };
         let lanes = terms.iter().enumerate().map(lane).collect();
         let to = axis.0.last().map_or(from, |(last, _)| *last);
-        Some(Self { lanes, from, to })
+        let refusals = refusal_times().filter(|at| *at >= from).map(|at| axis.at(at)).collect();
+        Some(Self { lanes, refusals, from, to })
     }
 }
 

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::assess::details::FenceActivity;
+use crate::{assess::details::FenceActivity, page::refusals};
 
 fn at(time: &str) -> Timestamp {
     format!("2026-12-{time}Z").parse().unwrap()
@@ -24,6 +24,14 @@ fn boundary(fence: &Value, refused: &Value) -> EvaluatedBoundary {
     EvaluatedBoundary { name: "db".into(), judged: None, proven_at: None, seen: Some(Box::new(observed)) }
 }
 
+fn lay_out<'a>(
+    ownership: &'a Ownership,
+    boundaries: &[EvaluatedBoundary],
+    now: Timestamp,
+) -> Option<Timeline<'a>> {
+    Timeline::new(ownership, boundaries, &refusals::recorded(boundaries), now)
+}
+
 fn assert_spans_ordered(lane: &Lane<'_>) {
     for span in [lane.waited, lane.worked].into_iter().flatten() {
         assert!(0.0 <= span.from && span.from < span.to && span.to <= 100.0001, "{span:?}");
@@ -37,14 +45,14 @@ fn one_term_fills_the_axis_until_now() {
             "active": "2026-12-01T00:00:00Z"}]),
         true,
     );
-    let timeline = Timeline::new(&ownership, &[], at("01T00:00:10")).unwrap();
+    let timeline = lay_out(&ownership, &[], at("01T00:00:10")).unwrap();
     let [lane] = &timeline.lanes[..] else { panic!("{timeline:?}") };
     assert_eq!(
         (lane.waited, lane.worked, lane.is_current),
         (None, Some(Span { from: 0.0, to: 100.0 }), true)
     );
     assert_eq!((timeline.from, timeline.to), (at("01T00:00:00"), at("01T00:00:10")));
-    assert!(Timeline::new(&Ownership::default(), &[], at("01T00:00:00")).is_none());
+    assert!(lay_out(&Ownership::default(), &[], at("01T00:00:00")).is_none());
 }
 
 /// Three seconds beside three days, with a takeover, an activation and refused writes.
@@ -60,12 +68,9 @@ fn short_and_long_terms_are_both_visible() {
     let fence = json!({"epoch": 42, "holder": "b", "activatedAt": "2026-12-04T00:00:04Z"});
     let refused = json!({"epoch": 42, "count": 3, "at": "2026-12-04T00:01:00Z"});
     let ownership = ownership(&terms, true);
-    let timeline = Timeline::new(
-        &ownership,
-        &[boundary(&fence, &refused), boundary(&fence, &refused)],
-        at("04T00:02:00"),
-    )
-    .unwrap();
+    let timeline =
+        lay_out(&ownership, &[boundary(&fence, &refused), boundary(&fence, &refused)], at("04T00:02:00"))
+            .unwrap();
     let [long, short, current] = &timeline.lanes[..] else { panic!("{timeline:?}") };
     [long, short, current].into_iter().for_each(assert_spans_ordered);
     let width = |lane: &Lane<'_>| lane.worked.map(|span| span.to - span.from).unwrap();
@@ -74,6 +79,7 @@ fn short_and_long_terms_are_both_visible() {
     // The refusals of both boundaries appear in the former owner's row, after its term.
     let refused = short.refused.unwrap();
     assert_eq!(refused.count, 6);
+    assert_eq!(timeline.refusals, [refused.last.unwrap(); 2]);
     assert!(refused.last.unwrap() > short.worked.unwrap().to && refused.within.to > 99.9);
     assert_eq!(current.admitted, [current.waited.unwrap().to; 2]);
     assert_eq!((current.refused, short.taken_over), (None, current.waited.map(|span| span.from)));
@@ -88,7 +94,7 @@ fn unobserved_periods_remain_gaps() {
         {"epoch": 3, "owner": "a", "began": "2026-12-01T00:00:00Z", "ended": "2026-12-01T01:00:00Z"},
     ]);
     let ownership = ownership(&terms, false);
-    let timeline = Timeline::new(&ownership, &[], at("09T00:00:00")).unwrap();
+    let timeline = lay_out(&ownership, &[], at("09T00:00:00")).unwrap();
     let [first, second, last] = &timeline.lanes[..] else { panic!("{timeline:?}") };
     assert!(first.worked.is_none() && first.waited.unwrap().to < first.taken_over.unwrap());
     assert_eq!((second.worked, second.until, last.worked, last.until), (None, None, None, None));
@@ -105,7 +111,7 @@ fn positions_stay_on_the_axis_when_the_clock_goes_backwards() {
     let terms: Vec<_> = (1..=10).rev().map(term).collect();
     let ownership = ownership(&terms.into(), true);
     let refused = json!({"epoch": 10, "count": 1, "at": "2026-11-01T00:00:00Z"});
-    let timeline = Timeline::new(&ownership, &[boundary(&Value::Null, &refused)], at("01T00:00:00")).unwrap();
+    let timeline = lay_out(&ownership, &[boundary(&Value::Null, &refused)], at("01T00:00:00")).unwrap();
     assert_eq!(timeline.lanes.len(), 10);
     timeline.lanes.iter().for_each(assert_spans_ordered);
     let positions = timeline

@@ -1,0 +1,41 @@
+//! Renders the counts at the top of the page: one tile for each badge, which links to its locks.
+
+use std::collections::BTreeMap;
+
+use fencedlock_core::api::Verdict;
+use maud::{Markup, html};
+
+use super::{document::PageMode, filter::Filter, protection::Protection, view::LockView};
+
+/// The tiles that appear even without a lock.
+const ALWAYS_SHOWN: [Protection; 4] =
+    [Protection::Unprotected, Protection::OnTrial, Protection::Partly, Protection::Protected];
+
+/// Counts all locks, regardless of the filter.
+pub(super) fn render(locks: &[LockView<'_>], mode: PageMode) -> Markup {
+    let mut counts = BTreeMap::from(ALWAYS_SHOWN.map(|protection| (protection, BTreeMap::new())));
+    for view in locks {
+        *counts.entry(view.protection).or_default().entry(view.lock.judged.verdict).or_default() += 1;
+    }
+    html! {
+        nav.counts aria-label="Locks by verdict" {
+            @for (protection, verdicts) in &counts { (tile(*protection, verdicts, mode)) " " }
+        }
+    }
+}
+
+fn tile(protection: Protection, verdicts: &BTreeMap<Verdict, usize>, mode: PageMode) -> Markup {
+    let total: usize = verdicts.values().sum();
+    let query = Filter { protection: Some(protection), ..Filter::default() }.to_query();
+    // A file's script filters without loading the page again.
+    let separator = if mode == PageMode::File { "#" } else { "?" };
+    html! {
+        a id={ "count:" (protection.key()) } href={ (separator) (query) }
+            class={ (protection.key()) @if total == 0 { " zero" } } {
+            b { (total) } " " span.icon { (protection.label()) }
+            @for (verdict, count) in verdicts {
+                " " small { @if *count < total { (count) } @else { "verdict" } " " (format!("{verdict:?}")) }
+            }
+        }
+    }
+}

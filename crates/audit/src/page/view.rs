@@ -1,0 +1,149 @@
+//! Decides what the page says about each lock. The audit's verdict, its findings and the operator's problems
+//! overlap, so they are merged by rule, reason and boundary into one list. Performs no I/O.
+//!
+//! Start with [`join`].
+
+use std::collections::HashMap;
+
+use fencedlock_catalog::findings::{AuditFinding, Severity, catalogue as rule, object::LocatedFinding};
+use fencedlock_core::api::{
+    OwnerGrant, Problem, ProblemExt, Verdict,
+    conditions::{Truth, reason},
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+use super::protection::{Protection, is_expected};
+use crate::{
+    assess::{
+        coverage::Coverages,
+        input::{Assessment, EvaluatedLock},
+    },
+    rules::lock::is_verdict_rule,
+};
+
+/// A lock as the page shows it.
+pub(super) struct LockView<'a> {
+    pub(super) lock: &'a EvaluatedLock,
+    pub(super) protection: Protection,
+    /// The finding that reports the lock's verdict.
+    pub(super) finding: Option<&'a LocatedFinding>,
+    /// Each problem once, most urgent first.
+    pub(super) problems: Vec<Problem>,
+}
+
+impl LockView<'_> {
+    /// Whether a problem is more than an ordinary step on the way to a proof. The audit's configuration can
+    /// make such a step an error.
+    pub(super) fn has_fault(&self) -> bool {
+        let is_error = |located: &LocatedFinding| {
+            located.excused.is_none() && located.finding.severity == Severity::Error
+        };
+        self.finding.is_some_and(is_error)
+            || self.problems.iter().any(|problem| !is_expected(&problem.reason))
+    }
+}
+
+/// Returns the locks, and the unsuppressed findings that no lock's problems state already.
+pub(super) fn join<'a>(
+    assessment: &'a Assessment,
+    coverages: &Coverages,
+) -> (Vec<LockView<'a>>, Vec<&'a LocatedFinding>) {
+    let locks: HashMap<_, _> = assessment.locks.iter().map(|lock| (&lock.id, lock)).collect();
+    let mut causes = HashMap::new();
+    let mut others = Vec::new();
+    for located in &assessment.findings {
+        let LocatedFinding { object, finding, .. } = located;
+        let lock = locks.get(object);
+        // A verdict describes only its first cause.
+        if !causes.contains_key(object) && lock.is_some_and(|lock| is_cause_of_verdict(lock, finding)) {
+            causes.insert(object, located);
+        } else if located.excused.is_none() && !lock.is_some_and(|lock| is_recorded(lock, located, coverages))
+        {
+            others.push(located);
+        }
+    }
+    let views = assessment.locks.iter().map(|lock| {
+        let finding = causes.get(&lock.id).copied();
+        let fenced = coverages.fencing(&lock.id).map(|fencing| fencing.fenced);
+        let problems = problems(lock, finding, coverages);
+        LockView { lock, protection: Protection::of(lock, fenced), finding, problems }
+    });
+    (views.collect(), others)
+}
+
+/// The recorded problems, preceded by the audit's verdict unless they explain it.
+fn problems(lock: &EvaluatedLock, finding: Option<&LocatedFinding>, coverages: &Coverages) -> Vec<Problem> {
+    let verdict = &lock.judged;
+    let mut problems = coverages.problems(&lock.id).to_vec();
+    if problems.is_empty() {
+        // An earlier operator records only conditions.
+        let warnings = coverages.warnings(&lock.id).iter();
+        problems.extend(warnings.map(|condition| Problem::new(&condition.reason, &condition.message)));
+    } else if coverages.recorded_reason(&lock.id) == Some(verdict.reason) && !has_advice(verdict.reason) {
+        // The operator reached the same verdict, and lists all of its causes.
+        return problems;
+    }
+    if verdict.compliant == Truth::True {
+        return problems;
+    }
+    // A finding may add advice, or the name of an environment, to the verdict's message.
+    let message = finding.map_or(&verdict.message, |located| &located.finding.message);
+    match problems.iter_mut().find(|problem| problem.reason == verdict.reason) {
+        Some(recorded) if has_advice(verdict.reason) => recorded.message.clone_from(message),
+        Some(_) => {}
+        None => {
+            let mut problem = Problem::new(verdict.reason, message);
+            problem.checked_at = finding.and_then(|located| coverages.finding_checked_at(located)).map(Time);
+            problems.insert(0, problem);
+        }
+    }
+    problems
+}
+
+/// Whether the audit may know more about a reason than the operator does, such as the program behind a Lease.
+fn has_advice(reason: &str) -> bool {
+    matches!(reason, reason::NO_BOUNDARY_REGISTERED | reason::TOKEN_NOT_ORDERED)
+}
+
+fn is_cause_of_verdict(lock: &EvaluatedLock, finding: &AuditFinding) -> bool {
+    if !is_verdict_rule(&lock.judged, finding.rule) {
+        return false;
+    }
+    match boundary_reason(lock, finding) {
+        // One rule covers most reasons for a missing proof. A stopped owner takes precedence over all of them.
+        Some(reason) if lock.judged.verdict == Verdict::Unproven => {
+            let owner = lock.ownership.as_ref().and_then(|ownership| ownership.owner.as_ref());
+            let is_stopped =
+                owner.is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked));
+            reason == lock.judged.reason && !is_stopped
+        }
+        // A missing class takes precedence over other invalid fields, and has a rule of its own.
+        _ => lock.class.is_some() || matches!(finding.about.as_str(), "spec" | "spec.class"),
+    }
+}
+
+/// The reason for the verdict of the boundary that a finding is about.
+fn boundary_reason(lock: &EvaluatedLock, finding: &AuditFinding) -> Option<&'static str> {
+    let boundary = lock.boundaries.iter().find(|boundary| *boundary.name == *finding.about)?;
+    boundary.judged.map(|(_, _, reason)| reason)
+}
+
+/// Whether the operator recorded a problem that says the same as a finding.
+fn is_recorded(lock: &EvaluatedLock, located: &LocatedFinding, coverages: &Coverages) -> bool {
+    let (finding, recorded) = (&located.finding, coverages.problems(&lock.id));
+    let has = |reason: &str| recorded.iter().any(|problem| problem.reason == reason);
+    if *finding.rule == rule::BOUNDARY_MISSING {
+        return has(reason::BOUNDARY_MISSING);
+    }
+    if *finding.rule == rule::BOUNDARY_NOT_LISTED {
+        return has(reason::BOUNDARY_NOT_LISTED);
+    }
+    let from_check = coverages.finding_checked_at(located).and_then(|_| boundary_reason(lock, finding));
+    from_check.is_some_and(|cause| {
+        // In place of these reasons, the operator records their causes.
+        let is_general = matches!(cause, reason::INCONCLUSIVE | reason::LIMIT_NOT_ACCEPTED);
+        recorded.iter().any(|problem| {
+            problem.boundary.as_ref() == Some(&finding.about) && (is_general || problem.reason == cause)
+        })
+    })
+}
