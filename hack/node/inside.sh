@@ -42,6 +42,15 @@ K
 for component in scheduler kubelet; do sed "s/admintoken/${component}token/" kubeconfig > "$component.kubeconfig"; done
 export KUBECONFIG=$WORK/cp/kubeconfig
 until kubectl get --raw /readyz > /dev/null 2>&1; do sleep 0.25; done
+# The bindings that kubeadm adds, so that the search for bypasses sees what it sees on most clusters.
+kubeadm_binding() { kubectl create clusterrolebinding "kubeadm:$1" --clusterrole "$2" "$3" > /dev/null; }
+bootstrappers=--group=system:bootstrappers:kubeadm:default-node-token
+kubeadm_binding cluster-admins cluster-admin --group=kubeadm:cluster-admins
+kubeadm_binding apiserver-kubelet-client system:kubelet-api-admin --user=kube-apiserver-kubelet-client
+kubeadm_binding kubelet-bootstrap system:node-bootstrapper "$bootstrappers"
+kubeadm_binding node-autoapprove-bootstrap system:certificates.k8s.io:certificatesigningrequests:nodeclient "$bootstrappers"
+kubeadm_binding node-autoapprove-certificate-rotation system:certificates.k8s.io:certificatesigningrequests:selfnodeclient --group=system:nodes
+kubeadm_binding node-proxier system:node-proxier --serviceaccount=kube-system:kube-proxy
 kube-controller-manager --kubeconfig=kubeconfig --service-account-private-key-file=sa.key --root-ca-file=certs/apiserver.crt \
   --use-service-account-credentials --leader-elect=false > kcm.log 2>&1 &
 kube-scheduler --kubeconfig=scheduler.kubeconfig --leader-elect=false --secure-port=0 > sched.log 2>&1 &

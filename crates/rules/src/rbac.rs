@@ -83,17 +83,22 @@ pub fn account_limits(rules: &[(Option<&str>, &PolicyRule)]) -> Vec<(LimitName, 
             .map(|resource| RbacPermission::new(&["impersonate"], group, resource))
     };
     let identities = IMPERSONATION.into_iter().flat_map(impersonate).chain([REQUEST_TOKEN]);
-    let identities = describe_held(rules, identities).map(|held| (LimitName::OtherIdentitiesNotFenced, format!(
-            "the ServiceAccount may {held}, and writes under another identity are not fenced: revoke that \
-             permission, or accept the limit"
-        )));
+    let identities = describe_held(rules, identities).map(|held| {
+        (
+            LimitName::OtherIdentitiesNotFenced,
+            format!(
+                "the ServiceAccount may {held}, and writes under another identity are not fenced: accept the \
+             limit, or use an account without that permission"
+            ),
+        )
+    });
     let policies = VALIDATING_POLICIES
         .into_iter()
         .chain(MUTATING_POLICIES)
         .map(|resource| RbacPermission::new(ANY_WRITE, ADMISSION_GROUP, resource));
     let policies = describe_held(rules, policies).map(|held| (LimitName::WritesNotCovered, format!(
-            "the ServiceAccount may {held}, which admission never sees: revoke that permission, or accept \
-             the limit"
+            "the ServiceAccount may {held}, which admission never sees: accept the limit, or use an account \
+             without that permission"
         )));
     identities.into_iter().chain(policies).collect()
 }

@@ -26,6 +26,7 @@ use super::{
     bypass::{
         evaluate::is_named,
         gather::pod_service_account,
+        platform,
         rbac::{self, Rbac},
     },
     cluster_exemptions,
@@ -117,7 +118,7 @@ pub(crate) async fn read(
 }
 
 /// Without an owner's pod, the workers are the subjects that may both renew the Lease and write a guarded
-/// resource. Administrators, the cluster's own controllers and exempt subjects do not count.
+/// resource. Administrators, the control plane and exempt subjects do not count.
 fn possible_owners(
     rbac: &Rbac,
     namespace: &str,
@@ -138,6 +139,7 @@ fn possible_owners(
             _ if rbac.admins.contains(subject)
                 || rbac.built_in_controllers.contains(subject)
                 || is_exempt(subject) => {}
+            None if platform::is_component(subject) => {}
             Some((Some(namespace), Some(name))) => accounts.push(format!("{namespace}/{name}")),
             // RBAC does not record the groups of a user, or the members of a group.
             _ => {

@@ -14,11 +14,11 @@ use serde_json::json;
 
 use super::{
     permissions::{BypassPermissions, GuardContext},
+    platform,
     rbac::Rbac,
 };
-use crate::objects::default_exemptions;
 
-/// The bytes that a subject's bypasses may take in its message.
+/// The bytes that a subject's bypasses may take in its message, and the subjects of a note.
 const MAX_LISTED: usize = 280;
 
 /// Returns the bypasses of a guard on Kubernetes objects, and informational notes.
@@ -28,7 +28,7 @@ pub(crate) fn find(
     claim: ClaimKind,
     exempt: &[SubjectExemption],
 ) -> (Vec<Finding>, Vec<String>) {
-    let mut permissions = BypassPermissions::for_policies(context, claim);
+    let mut permissions = BypassPermissions::for_policies(context, claim, &rbac.admins);
     permissions.add_indirect_writes(context);
     let audit = BypassAudit { rbac, context, claim, exempt, type_field: "kubernetes" };
     audit.evaluate(&permissions, |_| true)
@@ -64,6 +64,7 @@ impl BypassAudit<'_> {
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
         let mut cluster_wide = Vec::new();
+        let mut components = Vec::new();
         for (subject, SubjectBypasses { descriptions, by_writer }) in
             self.by_subject(permissions, applies_to_owner)
         {
@@ -71,8 +72,10 @@ impl BypassAudit<'_> {
                 exempted.push(subject.to_string());
                 continue;
             }
-            // Even a well-known privileged subject is a bypass if an owner can run as it.
-            if is_expected_admin(rbac, context, subject) && !by_writer {
+            // Even a trusted subject is a bypass if an owner can run as it.
+            let is_admin = rbac.admins.contains(subject);
+            if !by_writer && self.is_trusted(subject) {
+                components.extend((!is_admin && !self.is_built_in(subject)).then_some(subject));
                 continue;
             }
             let is_listed = context.cluster_exemptions.iter().any(|exemption| is_named(exemption, subject));
@@ -86,9 +89,15 @@ impl BypassAudit<'_> {
                 (true, true) => " (guard.exemptSubjects does not apply to a possible worker of this lock)",
                 (true, false) => "",
             };
+            // Without the permissions of its administrators and components, a cluster breaks.
+            let advice = match (is_admin || platform::is_component(subject), by_writer) {
+                (true, true) => "give the owners another account, or",
+                (true, false) => "if no worker runs as it,",
+                (false, _) => "revoke that if you granted it, or",
+            };
             let text = format!(
-                "{subject}{} may {}: revoke that permission, or list the subject in \
-                 spec.{type_field}.exemptSubjects with a reason{chart_hint}",
+                "{subject}{} may {}: {advice} list the subject in spec.{type_field}.exemptSubjects with a \
+                 reason{chart_hint}",
                 if by_writer { ", which the lock's owners run as," } else { "" },
                 examples(&descriptions, descriptions.len(), MAX_LISTED)
             );
@@ -102,7 +111,27 @@ impl BypassAudit<'_> {
         }
         // List the bypasses available to owners first.
         bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
-        (bypasses, notes(rbac, &exempted, &cluster_wide))
+        (bypasses, notes(rbac, &components, &exempted, &cluster_wide))
+    }
+
+    /// Whether a subject is one of Kubernetes' own controllers, or an operator.
+    fn is_built_in(&self, subject: &Subject) -> bool {
+        self.rbac.built_in_controllers.contains(subject)
+            || matches!(subject, Subject::User(name) if self.context.operators.contains(name))
+    }
+
+    /// Whether a subject is expected to be privileged, and nothing suggests that a worker runs as it.
+    fn is_trusted(&self, subject: &Subject) -> bool {
+        let Self { rbac, context, claim, .. } = *self;
+        let is_admin = rbac.admins.contains(subject);
+        let is_suspected = match (subject.accounts(), context.owner.as_deref()) {
+            (None, _) => false,
+            (_, Some(owner)) if context.has_one_account => subject.covers(&context.pod_namespace, owner),
+            // An administrator may write every target, so that permission says nothing about it.
+            _ if is_admin => is_in_pod_namespace(context, subject),
+            _ => may_be_worker(rbac, context, claim, subject),
+        };
+        self.is_built_in(subject) || (!is_suspected && (is_admin || platform::is_component(subject)))
     }
 
     fn by_subject<'p>(
@@ -145,16 +174,20 @@ fn exemption(subject: &Subject, type_field: Option<&str>) -> Option<Fix> {
     fix.map(Fix::accepting_risk)
 }
 
+/// Whether a subject includes a ServiceAccount in the namespace of the owners' pods.
+fn is_in_pod_namespace(context: &GuardContext, subject: &Subject) -> bool {
+    let accounts = subject.accounts();
+    accounts
+        .is_some_and(|(namespace, _)| namespace.is_none_or(|namespace| namespace == context.pod_namespace))
+}
+
 /// Whether a worker of the lock could run as this subject. Former and future owners count, so the current
 /// owner's account is not enough.
 fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject: &Subject) -> bool {
-    let accounts = subject.accounts();
-    if accounts
-        .is_some_and(|(namespace, _)| namespace.is_none_or(|namespace| namespace == context.pod_namespace))
-    {
+    if is_in_pod_namespace(context, subject) {
         return true;
     }
-    match (claim, accounts) {
+    match (claim, subject.accounts()) {
         (ClaimKind::PodIdentity, _) => false,
         // Any client can present a claim, so only an account that may not write the targets is ruled out.
         (ClaimKind::Annotation, Some((Some(namespace), Some(name)))) => {
@@ -174,15 +207,21 @@ fn may_be_worker(rbac: &Rbac, context: &GuardContext, claim: ClaimKind, subject:
     }
 }
 
-fn notes(rbac: &Rbac, exempted: &[String], cluster_wide: &[String]) -> Vec<String> {
+fn notes(rbac: &Rbac, components: &[&Subject], exempted: &[String], cluster_wide: &[String]) -> Vec<String> {
     let mut notes = Vec::new();
     if !cluster_wide.is_empty() {
         notes.push(format!("exempt by the chart's guard.exemptSubjects: {}", cluster_wide.join(", ")));
     }
-    let list = |subjects: &mut dyn Iterator<Item = String>| subjects.collect::<Vec<_>>().join(", ");
-    let admins = list(&mut rbac.admins.iter().map(ToString::to_string));
-    if !admins.is_empty() {
-        notes.push(format!("{admins}: full access through the cluster-admin binding"));
+    for (title, mut subjects) in [
+        ("trusted as administrators", Vec::from_iter(&rbac.admins)),
+        ("trusted as components of the cluster", components.to_vec()),
+    ] {
+        // A cluster can have dozens of such ServiceAccounts, so users and groups come first.
+        subjects.sort_by_key(|subject| subject.accounts().is_some());
+        let names: Vec<_> = subjects.iter().map(ToString::to_string).collect();
+        if !names.is_empty() {
+            notes.push(format!("{title}: {}", examples(&names, names.len(), MAX_LISTED)));
+        }
     }
     if !exempted.is_empty() {
         notes.push(format!("exempt subjects that can bypass the guard: {}", exempted.join(", ")));
@@ -195,24 +234,6 @@ pub(crate) fn is_named(exemption: &SubjectExemption, subject: &Subject) -> bool 
         Subject::User(name) => exemption.user.as_ref() == Some(name),
         Subject::Group(name) => exemption.group.as_ref() == Some(name),
     }
-}
-
-/// Whether a subject is expected to be fully privileged, and so is not a finding.
-fn is_expected_admin(rbac: &Rbac, context: &GuardContext, subject: &Subject) -> bool {
-    let is_cluster_component = match subject {
-        // A bootstrap token lets its holder become a node.
-        Subject::Group(name) => {
-            matches!(name.as_str(), "system:masters" | default_exemptions::NODES)
-                || name.starts_with("system:bootstrappers")
-        }
-        Subject::User(name) => {
-            matches!(
-                name.as_str(),
-                "system:kube-controller-manager" | "system:kube-scheduler" | "system:apiserver"
-            ) || context.operators.contains(name)
-        }
-    };
-    is_cluster_component || rbac.admins.contains(subject) || rbac.built_in_controllers.contains(subject)
 }
 
 #[cfg(test)]
@@ -243,6 +264,7 @@ mod tests {
             targets: vec![(String::new(), "configmaps".into())],
             cluster_exemptions: Vec::new(),
             owner: Some("worker".into()),
+            has_one_account: false,
             crd_names: vec!["widgets.example.com".into()],
             owners: vec![OwnerObject {
                 group: "apps".into(),
@@ -444,11 +466,11 @@ mod tests {
         }
     }
 
-    /// A bypass available to an owner is a violation. Known administrators and exempt subjects are
+    /// A bypass available to an owner is a violation. The cluster's components and exempt subjects are
     /// informational.
     #[test]
     fn severity_depends_on_the_subject() {
-        let everything = json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]});
+        let everything = json!({"verbs": ["get", "patch"], "apiGroups": ["*"], "resources": ["*"]});
         let account =
             |namespace, name| json!({"kind": "ServiceAccount", "namespace": namespace, "name": name});
         let user = |name: &str| json!({"kind": "User", "name": name});

@@ -64,6 +64,7 @@ pub(crate) async fn gather(
             Some((holder, uid)) => pod_service_account(client, pod_namespace, holder, uid).await?,
             None => None,
         },
+        has_one_account: false,
         crd_names: crd_names(client, resolved).await?,
         owners: owners(client, namespace, resolved).await?,
         has_fence_record: false,

@@ -1,8 +1,10 @@
 //! The bypass audit for Kubernetes objects. `gather` collects the relevant accounts and objects,
 //! `permissions` lists the permissions that allow a bypass, `rbac` resolves them to subjects, and `evaluate`
-//! reports those. Start with [`evaluate::find`].
+//! reports those, except for administrators and the components that `platform` knows. Start with
+//! [`evaluate::find`].
 
 pub(crate) mod evaluate;
 pub(crate) mod gather;
 pub(crate) mod permissions;
+pub(crate) mod platform;
 pub(crate) mod rbac;

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use fencedlock_core::api::{ClaimKind, SubjectExemption, subject::parse_service_account};
+use fencedlock_core::api::{
+    ClaimKind, SubjectExemption,
+    subject::{Subject, parse_service_account},
+};
 use fencedlock_rules::rbac::{ADMISSION_GROUP, IMPERSONATION, REQUEST_TOKEN, RbacPermission};
 
 use crate::objects::{default_exemptions, stamp::RECORD_LABEL};
@@ -27,6 +30,8 @@ pub(crate) struct GuardContext {
     pub(crate) cluster_exemptions: Vec<SubjectExemption>,
     /// The ServiceAccount of the owner's pod, in that namespace, when it is known.
     pub(crate) owner: Option<String>,
+    /// Whether every worker runs as `owner`. Otherwise a former or future owner may have another account.
+    pub(crate) has_one_account: bool,
     /// The CRDs of guarded custom resources.
     pub(crate) crd_names: Vec<String>,
     /// Unfenced objects that own targets. Deleting one cascades to its targets.
@@ -105,7 +110,11 @@ pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'
 
 impl<'a> BypassPermissions<'a> {
     /// The permissions that bypass any guard that consists of admission policies.
-    pub(crate) fn for_policies(context: &'a GuardContext, claim: ClaimKind) -> Self {
+    pub(crate) fn for_policies(
+        context: &'a GuardContext,
+        claim: ClaimKind,
+        admins: &'a BTreeSet<Subject>,
+    ) -> Self {
         let pod_namespace = (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
         let mut all = Self(Vec::new());
         for (plural, name) in &context.policies {
@@ -132,6 +141,9 @@ impl<'a> BypassPermissions<'a> {
         all.add("run commands in any pod through its kubelet (nodes/proxy)", proxy);
         if let Some(namespace) = pod_namespace {
             all.add_owner_identity(namespace);
+        }
+        for admin in admins {
+            all.add_administrator(admin);
         }
         all
     }
@@ -168,6 +180,24 @@ impl<'a> BypassPermissions<'a> {
         for group in IMPERSONATION {
             let impersonate = RbacPermission::new(&["impersonate"], group, "groups");
             self.add("impersonate system:masters", impersonate.named("system:masters"));
+        }
+    }
+
+    /// Adds the permissions to act as an administrator, who is trusted and so is no finding itself.
+    fn add_administrator(&mut self, admin: &'a Subject) {
+        let (resource, name) = match admin {
+            Subject::User(name) => ("users", name.as_str()),
+            Subject::Group(name) => ("groups", name.as_str()),
+        };
+        let impersonate = |group, resource| RbacPermission::new(&["impersonate"], group, resource);
+        let mut permissions = Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
+        if let Some((Some(namespace), Some(name))) = admin.accounts() {
+            let account = IMPERSONATION.map(|group| impersonate(group, "serviceaccounts"));
+            let account = account.into_iter().chain([REQUEST_TOKEN]);
+            permissions.extend(account.map(|permission| permission.within(namespace).named(name)));
+        }
+        for permission in permissions {
+            self.add("act as an administrator", permission);
         }
     }
 

@@ -22,6 +22,8 @@ use kube::{Api, Client, Resource, ResourceExt, api::ListParams};
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
+use super::platform;
+
 /// The lifetime of a cached listing, which consecutive examinations share.
 const CACHE_TTL: Duration = Duration::from_secs(10);
 
@@ -41,7 +43,8 @@ struct ResolvedBinding {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Rbac {
     grants: Vec<ResolvedBinding>,
-    /// The subjects of the binding `cluster-admin`.
+    /// The subjects that are bound cluster-wide to `cluster-admin`, or to another role that allows everything.
+    /// A subject that includes every client is no administrator.
     pub(crate) admins: BTreeSet<Subject>,
     /// The cluster's own controllers.
     pub(crate) built_in_controllers: BTreeSet<Subject>,
@@ -292,15 +295,18 @@ fn namespace_scope(
 }
 
 fn snapshot(grants: Vec<ResolvedBinding>) -> Rbac {
-    let named = |predicate: &dyn Fn(&str) -> bool| -> BTreeSet<Subject> {
+    let bound = |predicate: &dyn Fn(&ResolvedBinding) -> bool| -> BTreeSet<Subject> {
         grants
             .iter()
-            .filter(|grant| grant.namespace.is_none() && predicate(&grant.name))
+            .filter(|grant| grant.namespace.is_none() && predicate(grant))
             .flat_map(|grant| grant.subjects.clone())
             .collect()
     };
-    let admins = named(&|name| name == "cluster-admin");
-    let controllers = named(&|name| name.starts_with("system:controller:"));
+    // Only a wildcard matches a wildcard, and only a rule without names matches the empty name.
+    let everything = RbacPermission::new(&["*"], "*", "*").named("");
+    let mut admins = bound(&|grant| grant.rules.iter().any(|rule| allows(rule, &everything)));
+    admins.retain(|subject| !platform::is_public(subject));
+    let controllers = bound(&|grant| grant.name.starts_with("system:controller:"));
     // Only the kube-system accounts of such a binding are built-in controllers.
     let is_built_in = |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
     let built_in_controllers = controllers.into_iter().filter(is_built_in).collect();
@@ -457,7 +463,7 @@ mod tests {
                 "ServiceAccount n/s by RoleBinding \"own\" in n"
             ]
         );
-        assert_eq!(rbac.admins, BTreeSet::from([Subject::Group("admins".into())]));
+        assert_eq!(rbac.admins, BTreeSet::new(), "the role makes an administrator, not the binding's name");
         assert_eq!(
             rbac.built_in_controllers,
             BTreeSet::from([Subject::User("system:serviceaccount:kube-system:gc".into())])

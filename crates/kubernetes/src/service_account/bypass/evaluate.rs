@@ -26,6 +26,7 @@ pub(super) fn guard_context(account: &Enrolment, cluster_exemptions: Vec<Subject
         namespace: account.operator_namespace.clone(),
         pod_namespace: account.namespace.clone(),
         owner: Some(account.name.clone()),
+        has_one_account: true,
         cluster_exemptions,
         ..GuardContext::default()
     }
@@ -40,7 +41,7 @@ pub(super) fn bypasses(
 ) -> (Vec<Finding>, Vec<String>) {
     let role = account.role_name();
     let namespace = account.operator_namespace.as_str();
-    let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity);
+    let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity, &rbac.admins);
     for resource in ["roles", "rolebindings"] {
         let change = RbacPermission::new(CHANGE, RBAC_GROUP, resource).within(namespace).named(&role);
         permissions.add_deletion(format!("change the fence ({resource} in {namespace})"), change);

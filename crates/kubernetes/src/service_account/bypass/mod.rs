@@ -4,6 +4,8 @@
 mod evaluate;
 mod gather;
 #[cfg(test)]
+mod platform_tests;
+#[cfg(test)]
 mod tests;
 
 pub(super) use gather::audit;

@@ -1,0 +1,259 @@
+//! Audits both kinds of boundary on the default RBAC of real platforms, from `crates/kubernetes/platforms`.
+
+use fencedlock_core::api::{ClaimKind, subject::Subject};
+use fencedlock_rules::finding::Finding;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::evaluate::{bypasses, guard_context};
+use crate::{
+    objects::bypass::{
+        evaluate::find,
+        permissions::GuardContext,
+        rbac::{Rbac, from_manifests},
+    },
+    service_account::enrolment::Enrolment,
+};
+
+const PLATFORMS: [&str; 8] = ["kubeadm", "k3s", "eks", "gke", "aks", "openshift", "argo-cd", "flux"];
+/// What Kubernetes itself installs.
+const MASTERS: &str = r#"[{binding: cluster-admin, groups: ["system:masters"], role: cluster-admin}]"#;
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Binding {
+    #[serde(rename = "binding")]
+    name: String,
+    users: Vec<String>,
+    groups: Vec<String>,
+    accounts: Vec<String>,
+    role: Option<String>,
+    rules: Vec<String>,
+}
+
+impl Binding {
+    /// Grants a rule to a user, a `group:NAME` or an account as `namespace/name`.
+    fn extra(subject: &str, rule: &str) -> Self {
+        let mut binding = Self { name: "extra".into(), rules: vec![rule.into()], ..Self::default() };
+        match subject.strip_prefix("group:") {
+            Some(group) => binding.groups.push(group.into()),
+            None if subject.contains('/') => binding.accounts.push(subject.into()),
+            None => binding.users.push(subject.into()),
+        }
+        binding
+    }
+
+    fn manifests(&self) -> [Value; 2] {
+        let users = self.users.iter().map(|name| json!({"kind": "User", "name": name}));
+        let groups = self.groups.iter().map(|name| json!({"kind": "Group", "name": name}));
+        let accounts = self.accounts.iter().map(|account| {
+            let (namespace, name) = account.split_once('/').unwrap();
+            json!({"kind": "ServiceAccount", "namespace": namespace, "name": name})
+        });
+        let rule = |text: &str| {
+            let lists: Vec<Vec<_>> = text.split(' ').map(|list| list.split(',').collect()).collect();
+            let groups = lists.get(2).map_or(&[""][..], Vec::as_slice);
+            json!({"verbs": lists[0], "resources": lists[1], "apiGroups": groups})
+        };
+        let rules: Vec<_> = match self.role.as_deref() {
+            Some("cluster-admin") => vec![rule("* * *")],
+            _ => self.rules.iter().map(|text| rule(text)).collect(),
+        };
+        let role = self.role.as_ref().unwrap_or(&self.name);
+        [
+            json!({"kind": "ClusterRole", "metadata": {"name": role}, "rules": rules}),
+            json!({"kind": "ClusterRoleBinding", "metadata": {"name": self.name},
+                "subjects": users.chain(groups).chain(accounts).collect::<Vec<_>>(),
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}}),
+        ]
+    }
+}
+
+fn bindings(platform: &str) -> Vec<Binding> {
+    let path = format!("{}/platforms/{platform}.yaml", env!("CARGO_MANIFEST_DIR"));
+    let parse = |text: &str| serde_saphyr::from_str::<Vec<Binding>>(text).unwrap();
+    [parse(MASTERS), parse(&std::fs::read_to_string(path).unwrap())].concat()
+}
+
+fn cluster(platform: &str, extra: Option<Binding>) -> Rbac {
+    let manifests: Vec<_> = bindings(platform).iter().chain(&extra).flat_map(Binding::manifests).collect();
+    from_manifests(&manifests)
+}
+
+fn enrolment(worker: &str) -> Enrolment {
+    let (namespace, name) = worker.split_once('/').unwrap();
+    Enrolment {
+        operator_namespace: "fencedlock".into(),
+        operator_user: "system:serviceaccount:fencedlock:fencedlock".into(),
+        namespace: namespace.into(),
+        name: name.into(),
+        ..Enrolment::default()
+    }
+}
+
+type Audit = (Vec<Finding>, Vec<String>);
+
+fn audit_account(rbac: &Rbac, worker: &str) -> Audit {
+    let account = enrolment(worker);
+    let spec = serde_json::from_value(json!({"name": account.name})).unwrap();
+    bypasses(rbac, &guard_context(&account, Vec::new()), &account, &spec)
+}
+
+/// Audits a boundary on a custom resource in the worker's namespace.
+fn audit_objects(rbac: &Rbac, worker: &str, claim: ClaimKind, is_owner_known: bool) -> Audit {
+    let account = enrolment(worker);
+    let context = GuardContext {
+        namespace: account.namespace.clone(),
+        targets: vec![("example.com".into(), "widgets".into())],
+        exempt: vec!["system:serviceaccount:kube-system:generic-garbage-collector".into()],
+        owner: is_owner_known.then(|| account.name.clone()),
+        has_one_account: false,
+        ..guard_context(&account, Vec::new())
+    };
+    find(rbac, &context, claim, &[])
+}
+
+/// The audits of a ServiceAccount boundary, and of a Kubernetes boundary with each kind of claim.
+fn audits(rbac: &Rbac, worker: &str) -> [Audit; 3] {
+    let objects = |claim| audit_objects(rbac, worker, claim, true);
+    [audit_account(rbac, worker), objects(ClaimKind::PodIdentity), objects(ClaimKind::Annotation)]
+}
+
+fn about<'a>(findings: &'a [Finding], subject: &str) -> Option<&'a Finding> {
+    findings.iter().find(|finding| finding.message.split(" may ").next().unwrap().contains(subject))
+}
+
+#[test]
+fn default_rbac_has_no_bypass_and_its_administrators_are_listed() {
+    for platform in PLATFORMS {
+        let [account, pods, (mut annotations, _)] = audits(&cluster(platform, None), "shop/worker");
+        // Any client can present an annotation, and this component may write every target.
+        if platform == "argo-cd" {
+            let server = annotations.remove(0).message;
+            assert!(server.contains("argocd-server may") && !server.contains("revoke"), "{server}");
+        }
+        assert_eq!(annotations, [], "{platform}");
+        for (findings, notes) in [account, pods] {
+            assert_eq!(findings, [], "{platform}");
+            assert!(notes[0].starts_with("trusted as administrators: "), "{platform}: {notes:?}");
+            for binding in bindings(platform).iter().filter(|binding| binding.role.is_some()) {
+                for admin in binding.users.iter().chain(&binding.groups).chain(&binding.accounts) {
+                    assert!(notes[0].contains(admin), "{platform}: {admin}: {notes:?}");
+                }
+            }
+        }
+    }
+    let (_, notes) = audit_account(&cluster("argo-cd", None), "shop/worker");
+    assert!(notes[0].ends_with("ServiceAccount argocd/argocd-application-controller"), "{notes:?}");
+    assert_eq!(notes[1], "trusted as components of the cluster: ServiceAccount argocd/argocd-server");
+}
+
+#[test]
+fn the_workers_account_among_the_administrators_is_a_bypass() {
+    for platform in PLATFORMS {
+        for subject in [
+            "shop/worker",
+            "system:serviceaccount:shop:worker",
+            "group:system:serviceaccounts:shop",
+            "group:system:serviceaccounts",
+            "group:system:authenticated",
+        ] {
+            let admin = Binding { role: Some("cluster-admin".into()), ..Binding::extra(subject, "") };
+            let rbac = cluster(platform, Some(admin));
+            for (findings, _) in audits(&rbac, "shop/worker") {
+                assert!(findings.first().is_some_and(Finding::is_writer_bypass), "{platform}: {subject}");
+            }
+            // Between two owners, and for a former owner under another account.
+            for (worker, is_owner_known) in [("shop/worker", false), ("shop/successor", true)] {
+                let (findings, _) = audit_objects(&rbac, worker, ClaimKind::PodIdentity, is_owner_known);
+                assert_eq!(findings.len(), 1, "{platform}: {subject}, {worker}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_platforms_own_account_is_a_bypass_if_it_is_the_worker_and_is_never_to_be_revoked() {
+    for (platform, worker) in [
+        ("flux", "flux-system/kustomize-controller"),
+        ("argo-cd", "argocd/argocd-application-controller"),
+        ("argo-cd", "argocd/argocd-server"),
+        ("k3s", "kube-system/helm-traefik"),
+        ("gke", "kube-system/metadata-agent"),
+        ("openshift", "openshift-kube-apiserver-operator/kube-apiserver-operator"),
+    ] {
+        for (findings, _) in audits(&cluster(platform, None), worker) {
+            assert!(about(&findings, worker).is_some_and(Finding::is_writer_bypass), "{worker}");
+            assert!(findings.iter().all(|finding| !finding.message.contains("revoke")), "{findings:?}");
+        }
+    }
+}
+
+/// A ServiceAccount boundary fences one account. The owners of objects may have any account of their namespace.
+#[test]
+fn a_privileged_account_beside_the_workers_is_trusted_only_if_their_account_is_fixed() {
+    let [(account, _), (objects, _), _] = audits(&cluster("k3s", None), "kube-system/autoscaler");
+    assert_eq!(account, []);
+    for neighbour in ["kube-system/helm-traefik", "kube-system/local-path-provisioner-service-account"] {
+        assert!(about(&objects, neighbour).is_some_and(|finding| !finding.is_writer_bypass()), "{objects:?}");
+    }
+}
+
+#[test]
+fn other_subjects_remain_bypasses_on_every_platform() {
+    for platform in PLATFORMS {
+        for (subject, rule) in [
+            ("system:anonymous", "* * *"),
+            ("group:system:unauthenticated", "* * *"),
+            ("group:system:authenticated:oauth", "get nodes/proxy"),
+            ("group:system:serviceaccounts:kube-system", "get nodes/proxy"),
+            ("alice", "* * rbac.authorization.k8s.io"),
+            ("alice", "get,patch * *"),
+            ("kubelets", "get nodes/proxy"),
+            ("group:kubelet", "get nodes/proxy"),
+            ("argocd/other", "get nodes/proxy"),
+            ("other/argocd-server", "get nodes/proxy"),
+        ] {
+            let name = subject.trim_start_matches("group:");
+            for (findings, _) in
+                audits(&cluster(platform, Some(Binding::extra(subject, rule))), "shop/worker")
+            {
+                assert!(about(&findings, name).is_some(), "{platform}: {subject} {rule}");
+            }
+        }
+    }
+}
+
+#[test]
+fn acting_as_an_administrator_is_a_bypass() {
+    for (platform, rule, name) in [
+        ("kubeadm", "impersonate groups", "kubeadm:cluster-admins"),
+        ("aks", "impersonate users", "clusterAdmin"),
+        ("flux", "impersonate serviceaccounts", "helm-controller"),
+        ("flux", "create serviceaccounts/token", "helm-controller"),
+    ] {
+        for (name, is_bypass) in [(name, true), ("another", false)] {
+            let mut extra = Binding::extra("shop/worker", rule).manifests();
+            extra[0]["rules"][0]["resourceNames"] = json!([name]);
+            let manifests: Vec<_> =
+                bindings(platform).iter().flat_map(Binding::manifests).chain(extra).collect();
+            let (findings, _) =
+                audit_objects(&from_manifests(&manifests), "shop/worker", ClaimKind::Annotation, true);
+            assert_eq!(findings.iter().any(Finding::is_writer_bypass), is_bypass, "{rule} {name}");
+        }
+    }
+}
+
+#[test]
+fn a_wildcard_for_one_name_or_one_namespace_makes_no_administrator() {
+    let alice = Subject::User("alice".into());
+    let [role, binding] = Binding::extra("alice", "* * *").manifests();
+    assert!(from_manifests(&[role.clone(), binding.clone()]).admins.contains(&alice));
+    let (mut named, mut namespaced) = (role.clone(), binding.clone());
+    named["rules"][0]["resourceNames"] = json!(["fencedlock-guard"]);
+    namespaced["kind"] = "RoleBinding".into();
+    namespaced["metadata"]["namespace"] = "shop".into();
+    for manifests in [[named, binding], [role, namespaced]] {
+        assert!(from_manifests(&manifests).admins.is_empty(), "{manifests:?}");
+    }
+}
