@@ -18,4 +18,6 @@ program=${FENCEDLOCK_PROGRAM:-$(hack/program.sh "$architecture")}
 labels=org.opencontainers.image.title=fencedlock,org.opencontainers.image.version=$version,org.opencontainers.image.licenses=Apache-2.0
 labels+=${HOMEPAGE:+,org.opencontainers.image.source=$HOMEPAGE}
 mkdir -p "$(dirname "$out")"
+# hack/Containerfile finds the binary of `make image` here, whatever its architecture and profile.
+[ $# != 0 ] || cp "$program" target/image/fencedlock
 "$FENCEDLOCK_TOOLS/ociimage" --name "$name" --architecture "$architecture" --entrypoint /fencedlock --out "$out" --labels "$labels" "fencedlock=$program"

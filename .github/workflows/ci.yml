@@ -4,6 +4,8 @@ on:
   # This also fills the caches that pull requests start from.
   push:
     branches: [main]
+  # A release runs the tests before it publishes.
+  workflow_call:
 permissions:
   contents: read
 concurrency:
@@ -51,6 +53,10 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           cache: system
+      # Ubuntu 24.04 otherwise refuses the user namespaces in which some tests cut a client's network.
+      - run: sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
+      # The suites prefer a Helm on the PATH, and the runner's is version 3. Without it they install version 4.
+      - run: type -aP helm | xargs --no-run-if-empty sudo rm --force
       - run: sudo env "PATH=$PATH" hack/deps.sh test-controllers test-demo test-campaign e2e
       - run: kind create cluster --name e2e
       - run: .ci/run system
@@ -61,3 +67,27 @@ jobs:
         with:
           name: logs-system
           path: target/suites/*.log
+
+  dockerfile:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: docker build --build-arg PROFILE=fast --tag fencedlock .
+      - run: docker run --rm fencedlock --version
+
+  macos:
+    # A release builds its own binaries for macOS, and does not depend on them.
+    if: github.ref_type != 'tag'
+    runs-on: macos-15
+    timeout-minutes: 45
+    env:
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "0"
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: cargo run --locked -- audit examples/card-charges.yaml --fail-on never

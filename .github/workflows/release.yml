@@ -1,7 +1,7 @@
 name: Release
 on:
   push:
-    tags: ["v[0-9]*"]
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
 permissions:
   contents: read
 concurrency: release-${{ github.ref }}
@@ -10,7 +10,7 @@ env:
   URL: ${{ github.server_url }}/${{ github.repository }}/releases/download/${{ github.ref_name }}
   TAG: ${{ github.ref_name }}
 
-# No job restores a cache, so a release depends on no earlier run.
+# Only the tests restore a cache, so a release's files depend on no earlier run.
 jobs:
   check:
     runs-on: ubuntu-24.04
@@ -27,9 +27,16 @@ jobs:
           make publishable REGISTRY="$registry"
           echo "registry=$registry" >> "$GITHUB_OUTPUT"
 
+  test:
+    needs: check
+    uses: ./.github/workflows/ci.yml
+
   program:
     needs: check
+    # If a build for macOS fails, the release lacks only that binary.
+    continue-on-error: ${{ startsWith(matrix.runner, 'macos') }}
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15]
     runs-on: ${{ matrix.runner }}
@@ -49,7 +56,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: [check, program]
+    needs: [check, test, program]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -135,8 +142,7 @@ jobs:
   # This is a job of its own, so that the site's generator never runs with these permissions.
   publish-site:
     needs: [publish, site]
-    # The manual of a pre-release must not replace that of the latest release.
-    if: github.event.repository.has_pages && !contains(github.ref_name, '-')
+    if: github.event.repository.has_pages
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
