@@ -2,7 +2,7 @@
 //!
 //! The API server does not count what it would refuse. It warns the client, which logs the warning. A write
 //! before the election needs an exception, or the pod may never lead. A write between the election and the grant
-//! is only refused until the grant. Start with [`assess`].
+//! is only refused until the grant. Some clients log no warnings, so the election itself gets one. Start with [`assess`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,8 @@ use super::readiness_outcome::Readiness;
 const RESTART: &str = "restart the controller with kubectl rollout restart, and wait until a new pod leads";
 const BY_HAND: &str = "Add an exception for each write that a pod logs with the warning \"has no active grant\" \
                        before it acquires the Lease";
+/// The warning that each election gets in mode Observe (charts/fencedlock/templates/election-warning.yaml).
+const ELECTION_WARNING: &str = "fencedlock: mode Observe tests whether this client logs warnings";
 /// How much later than its event the container runtime may date a log line.
 const LOG_DELAY: SignedDuration = SignedDuration::from_millis(5);
 /// A log whose first line comes this long after the container's start may have been rotated.
@@ -48,6 +50,7 @@ pub struct ContainerLog {
     begins: Option<Timestamp>,
     started: Option<Timestamp>,
     warnings: Vec<Warning>,
+    has_election_warning: bool,
 }
 
 #[derive(Debug)]
@@ -76,7 +79,12 @@ impl ContainerLog {
         });
         let first = lines.next();
         let warnings = first.into_iter().chain(lines).filter_map(|(at, text)| Warning::parse(at, text));
-        Self { begins: first.map(|(at, _)| at), started, warnings: warnings.collect() }
+        Self {
+            begins: first.map(|(at, _)| at),
+            started,
+            warnings: warnings.collect(),
+            has_election_warning: text.contains(ELECTION_WARNING),
+        }
     }
 }
 
@@ -147,7 +155,7 @@ pub fn assess(account: &ServiceAccountBoundary, warns_since: Timestamp, trial: &
     };
     Readiness::Safe(format!(
         "pod {} started and won the election in mode Observe, and no pod logged a write that needs an \
-         exception. This assumes that the controller logs the API server's warnings. {refused}",
+         exception. {refused}",
         owner.name
     ))
 }
@@ -189,6 +197,13 @@ fn check_logs(
     if own.iter().any(|warning| !is_after(warning.at)) {
         return Err(format!(
             "pod {name} wrote too close to its election to tell which came first. {BY_HAND}"
+        ));
+    }
+    if !owner.containers.iter().flatten().any(|log| log.has_election_warning) {
+        return Err(format!(
+            "pod {name} did not log the warning that the chart sends at an election, so its client may log no \
+             warnings. Search the API server's audit log for \"has no active grant\", and add an exception for \
+             each write from before the election"
         ));
     }
     Ok(())
@@ -233,13 +248,14 @@ mod tests {
         format!("2026-12-01T12:00:{second}Z").parse().unwrap()
     }
 
-    /// A log that begins at second 11, with a warning for each second and target.
+    /// A log that begins at second 11, with a warning for each second and target, and that of the election.
     fn log(writes: &[(&str, &str)]) -> PodLog {
         let mut lines = vec![format!("{} starting", at("11"))];
         lines.extend(writes.iter().map(|(second, target)| {
             let warning = format!("fencedlock: pod 9a79 of shop.app has no active grant for {target}");
             format!("{} {}", at(second), json!({"msg": warning}))
         }));
+        lines.push(format!("{} {ELECTION_WARNING}", at("20.5")));
         PodLog {
             name: "new".to_owned(),
             containers: Ok(vec![ContainerLog::parse(&lines.join("\n"), Some(at("10")))]),
@@ -308,6 +324,7 @@ mod tests {
                 },
                 "does not reach back",
             ),
+            (Trial { owner: only(&format!("{} starting", at("11"))), ..trial(&[]) }, "may log no warnings"),
             (Trial { owner: only(""), ..trial(&[]) }, "does not reach back"),
             (Trial { owner: only(&unbound), ..trial(&[]) }, "not bound to a pod"),
             (Trial { elected: None, ..trial(&[]) }, "does not say when"),

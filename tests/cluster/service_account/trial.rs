@@ -86,15 +86,33 @@ impl<'a> Kubelet<'a> {
     }
 
     /// Runs a controller that writes `certificate` before its election, and `work` before its grant.
-    async fn start_and_lead(&self, name: &str, term: i32) {
+    /// `logs_election` is whether it logs the warning that its election gets.
+    async fn start_and_lead(&self, name: &str, term: i32, logs_election: bool) {
         let pod = self.run(name).await;
         self.log(&pod, Timestamp::now(), &self.write(&pod, "certificate").await.1);
         // The grant follows the election too quickly for a test to write in between.
         let (_, warning) = self.write(&pod, "work").await;
         assert!(warning.contains("has no active grant"), "{warning}");
+        let lease = format!(
+            "/apis/coordination.k8s.io/v1/namespaces/{}/leases/{LOCK}?dryRun=All",
+            self.fixture.lab.namespace
+        );
+        let hold = async |holder: &str| {
+            pod.requester()
+                .merge(&lease, json!({"spec": {"holderIdentity": holder}}))
+                .await
+                .warnings
+                .join(" ")
+        };
+        assert_eq!(hold("").await, "", "a release gets no warning");
+        let election_warning = hold(name).await;
         let elected = Timestamp::now();
+        if logs_election {
+            self.log(&pod, elected, &election_warning);
+        }
         self.log(&pod, elected + Duration::from_secs(2), &warning);
         self.fixture.lab.lease(LOCK).put(Some(name), Some(term), Some(MicroTime(elected))).await;
+        assert_eq!(hold(name).await, "", "a renewal gets no warning");
     }
 }
 
@@ -126,6 +144,7 @@ async fn until_statement(fixture: &Fixture, expected: &str) -> String {
 async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_election() {
     let fixture = Fixture::new().await;
     let lab = &fixture.lab;
+    lab.apply_templates("fencedlock", &["election-warning"], &["--set", &fixture.chart_values()]);
     let kubelet = Kubelet::start(&fixture).await;
     let only_pod = fixture.pod("first").await;
     lab.lease(LOCK).put(Some("first"), Some(0), acquired_at(0)).await;
@@ -133,7 +152,7 @@ async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_electi
     let _operator = fixture.operator(Duration::ZERO).await;
     until_statement(&fixture, "no pod has started and won the election").await;
 
-    kubelet.start_and_lead("second", 1).await;
+    kubelet.start_and_lead("second", 1, true).await;
     fixture.force_delete(&only_pod).await;
     let statement = until_statement(&fixture, "would refuse the writes before the election").await;
     let exception: Value = serde_saphyr::from_str(statement.split_once("exceptions: ").unwrap().1).unwrap();
@@ -148,7 +167,9 @@ async fn safe_needs_a_pod_that_started_and_won_without_a_write_before_its_electi
     };
     patch(json!({"serviceAccount": {"exceptions": [exception]}}));
     until_statement(&fixture, "no pod has started and won the election").await;
-    kubelet.start_and_lead("third", 2).await;
+    kubelet.start_and_lead("silent", 2, false).await;
+    until_statement(&fixture, "unknown at api-writes: pod silent did not log the warning").await;
+    kubelet.start_and_lead("third", 3, true).await;
     until_statement(&fixture, "safe at api-writes: pod third started and won").await;
 
     let standby = kubelet.run("fourth").await;
