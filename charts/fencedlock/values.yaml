@@ -74,6 +74,11 @@ rbac:
   secretRole: true
   # A ClusterRole for users who run `fencedlock audit --cluster`. Nothing is bound to it.
   auditRole: true
+  # With `aggregate`, these groups may read the operator's heartbeat and no other Lease, so that `fencedlock status` tells them of an outage.
+  heartbeatGroups: ["system:authenticated"]
+  # Lets the operator read pods, which includes their environment. Set `false` if no lock has a Lease, as with `epochs: Database`. That
+  # requires `guard.enabled: false`.
+  readPods: true
 
 # The guard of Kubernetes objects: two policies for the whole cluster, which apply to objects with the label fencedlock.dev/boundary.
 guard:
@@ -84,7 +89,8 @@ guard:
   # of the first. Both must have the same version.
   install: true
   # Guards targets by their names too, before they exist and at their `/scale`, in namespaces with the label `fencedlock.dev/named`. The
-  # policy has ConfigMaps as parameters, so every API server keeps all ConfigMaps of the cluster in memory.
+  # policy has ConfigMaps as parameters, so every API server keeps all ConfigMaps of the cluster in memory. To test it, the operator may
+  # create ConfigMaps of any name.
   named: false
   # The policy `fencedlock-carry`, for owners that write whole objects: `auto`, `true` or `false`. `auto` installs it if the Kubernetes
   # version known to Helm is 1.36 or later.
@@ -153,5 +159,6 @@ podDisruptionBudget:
 
 admission:
   # ValidatingAdmissionPolicies: a user who registers a WriteBoundary must be allowed to read its Secret and to change its targets, and
-  # needs the verb `acceptrisk` to accept a risk. They also warn at `kubectl apply`. Installing them needs cluster-wide permissions.
+  # needs the verb `acceptrisk` to accept a risk. A lock's `podNamespace` needs `get` on its pods. They also warn at `kubectl apply`. Installing
+  # them needs cluster-wide permissions.
   enabled: true

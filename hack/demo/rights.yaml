@@ -34,12 +34,12 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch]
-  # A holder's pod tells two lives of one identity apart.
+  # A holder's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
-  # Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more; fences of named targets are recorded. RBAC cannot
-  # limit create to a name.
+  # Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more. A server-side apply creates them, which can be
+  # limited to a name.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames:
@@ -60,8 +60,13 @@ rules:
     - fencedlock-epochs-d
     - fencedlock-epochs-e
     - fencedlock-epochs-f
-    - fencedlock-fences
+    verbs: [get, create, patch, update]
+  # The record of the fences of named targets.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [fencedlock-fences]
     verbs: [get, update]
+  # The record is created, and tested with a dry run that creates a ConfigMap named after the boundary.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]

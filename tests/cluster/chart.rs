@@ -1,5 +1,6 @@
 //! The Helm chart: manifest validity on a real API server, roles and admission policies.
 
+mod least_privilege;
 mod upgrade;
 
 use fencedlock_lab::Lab;
@@ -351,6 +352,44 @@ async fn exemptions_of_a_service_account_boundary_require_acceptrisk() {
             team.try_as(user, &["annotate", "--overwrite", "writeboundary", "api", annotation], "");
         assert_eq!(accepted, is_allowed, "{user} {annotation}: {message}");
         assert!(accepted || message.contains("acceptrisk"), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn a_lock_names_only_pods_that_its_author_may_read() {
+    let team = Team::new().await;
+    let (own, other) = (&team.lab.namespace, &format!("{}-pods", team.lab.namespace));
+    team.lab.create_namespace(other).await;
+    let kubectl = |command: &str| team.lab.plane.kubectl(&command.split(' ').collect::<Vec<_>>(), "");
+    kubectl(&format!("create role pods --verb=get --resource=pods -n {other}"));
+    kubectl(&format!("create rolebinding pods --role=pods --user=owner -n {other}"));
+    let pods_in =
+        |namespace: &str| json!({"coordinator": {"lease": {"name": "a", "podNamespace": namespace}}});
+    let lock = |name: &str, namespace: &str| {
+        json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": "FencedLock", "metadata": {"name": name},
+            "spec": merged(json!({"class": "EfficiencyOnly"}), &pods_in(namespace))})
+        .to_string()
+    };
+    let refusal = format!("get pods in namespace {other}");
+    eventually("the policy to take effect", async || {
+        team.try_as("editor", &["create", "--dry-run=server", "-f", "-"], &lock("a", other))
+            .1
+            .contains(&refusal)
+    })
+    .await;
+    for (user, name, namespace) in [("editor", "own", own), ("owner", "other", other)] {
+        let (accepted, message) = team.create_as(user, &lock(name, namespace));
+        assert!(accepted, "{user}: {message}");
+    }
+    for (name, spec, is_allowed) in [
+        ("own", pods_in(other), false),
+        ("other", json!({"epochFloor": 5}), true),
+        ("other", pods_in(own), true),
+    ] {
+        let patch = json!({"spec": spec}).to_string();
+        let (accepted, message) =
+            team.try_as("editor", &["patch", "fencedlock", name, "--type=merge", "-p", &patch], "");
+        assert_eq!((accepted, message.contains(&refusal)), (is_allowed, !is_allowed), "{patch}: {message}");
     }
 }
 

@@ -30,7 +30,7 @@ async fn web_role(db: &Db) -> String {
     format!("{name}_web")
 }
 
-fn shared(db: &Db, mut table: Value, shared_with: &[&str]) -> Value {
+pub fn shared(db: &Db, mut table: Value, shared_with: &[&str]) -> Value {
     let mut spec = boundary(db, "Enforce");
     table["schema"] = "public".into();
     spec["postgres"].as_object_mut().unwrap().remove("tables");
@@ -63,7 +63,7 @@ async fn owner(lab: &Lab, db: &Db, epoch: u8, holder: &str) -> Client {
 }
 
 /// Takes a key, and connects with its claim.
-async fn key_owner(lab: &Lab, db: &Db, key: &str) -> Client {
+pub async fn key_owner(lab: &Lab, db: &Db, key: &str) -> Client {
     let app = db.session(&db.writer).await;
     let ticket = text(&app, &format!("select fencedlock.ticket('{}/a')", lab.namespace)).await;
     let take = format!("select fencedlock.take_key('{}/a', {ticket}, '{key}')", lab.namespace);

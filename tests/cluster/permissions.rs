@@ -78,6 +78,9 @@ async fn missing_permission_affects_only_its_namespace() {
     lab.install_chart(&namespaces);
     let leases = revoke_access(&lab, &names[1], "leases");
     let pods = revoke_access(&lab, &names[2], "pods");
+    for name in &names {
+        lock_in(&lab, name).await;
+    }
     // `fencedlock operator --check` requires the chart's permissions and names the missing ones.
     let everywhere = Scope::Namespaces(names.iter().take(3).cloned().collect());
     let missing = check(&lab.operator_client().await, &everywhere, None).await.unwrap();
@@ -94,9 +97,6 @@ async fn missing_permission_affects_only_its_namespace() {
     let reservations = revoke_access(&lab, &names[4], "configmaps");
     let boundaries = revoke_access(&lab, &names[5], "writeboundaries");
     let _operator = lab.operator_with(&namespaces, lab.built_in_backends().await).await;
-    for name in &names {
-        lock_in(&lab, name).await;
-    }
     lab.until_in(&names[0], "a", "an epoch", |s| s.grant.is_some()).await;
 
     let forbidden = lab

@@ -156,7 +156,7 @@ async fn check_finds_each_fault_of_an_installation() {
 
     plane.install_crds();
     let namespaces = format!("--set=namespaces={{{}}}", lab.namespace);
-    let templates = ["deployment", "rbac", "admission", "deletion-warnings", "guard"];
+    let templates = ["deployment", "rbac", "admission", "deletion-warnings", "downgrade-warning", "guard"];
     let install = || lab.apply_templates("fencedlock", &templates, &[&namespaces]);
     install();
     assert_prints(&lab, "check", 1, &["has no ready pod", "ok Policies", "ok Permissions", "Found 1 fault."]);

@@ -17,6 +17,7 @@ fn a_value_that_is_wrong_or_misspelt_is_refused_by_its_name() {
         (json!({"metrics": {"port": 80}}), "port"),
         (json!({"log": {"format": "xml"}}), "format"),
         (json!({"fixedUser": 1000}), "fixedUser"),
+        (json!({"rbac": {"readPods": false}}), "guard.enabled"),
         (json!({"guard": {"exemptSubjects": [{"user": "a"}]}}), "reason"),
         (
             json!({"guard": {"exemptSubjects": [{"user": "a", "group": "b", "reason": "r"}]}}),
@@ -97,6 +98,37 @@ fn names_in_metrics_can_be_switched_off() {
     assert!(
         variables.as_array().unwrap().contains(&json!({"name": "FENCEDLOCK_MAX_LOCK_SERIES", "value": "0"}))
     );
+}
+
+#[test]
+fn only_named_targets_let_the_operator_create_any_config_map() {
+    for (guard, is_allowed) in [
+        (json!({}), false),
+        (json!({"named": true}), true),
+        (json!({"install": false}), true),
+        (json!({"enabled": false, "named": true}), false),
+    ] {
+        let objects = objects("maps", &json!({"guard": guard}));
+        let roles = objects.iter().filter(|object| object["kind"] == "ClusterRole");
+        let mut rules = roles.flat_map(|role| role["rules"].as_array().unwrap());
+        let any_name = json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]});
+        assert_eq!(rules.any(|rule| *rule == any_name), is_allowed, "{guard}");
+    }
+}
+
+/// Some clusters forbid a binding to all users, and some installers may create nothing cluster-wide.
+#[test]
+fn the_heartbeats_readers_can_be_chosen() {
+    for (rbac, expected) in [
+        (json!({}), json!("system:authenticated")),
+        (json!({"heartbeatGroups": ["teams"]}), json!("teams")),
+        (json!({"heartbeatGroups": []}), Value::Null),
+        (json!({"aggregate": false}), Value::Null),
+    ] {
+        let objects = objects("readers", &json!({"rbac": rbac}));
+        let binding = objects.iter().find(|object| object["roleRef"]["name"] == "readers-heartbeat");
+        assert_eq!(binding.unwrap_or(&Value::Null)["subjects"][0]["name"], expected, "{rbac}");
+    }
 }
 
 /// `fencedlock check` looks for exactly these.

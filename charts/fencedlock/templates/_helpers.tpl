@@ -66,12 +66,16 @@ seccompProfile:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [get, list, watch]
-# A holder's pod tells two lives of one identity apart.
+{{- if include "fencedlock.isEnabled" (list .Values.rbac.readPods true) }}
+# A holder's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch]
-# Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more; fences of named targets are recorded. RBAC cannot
-# limit create to a name.
+{{- else if .Values.guard.enabled }}
+{{- fail "rbac.readPods: false requires guard.enabled: false, because the guard identifies owners by their pods" }}
+{{- end }}
+# Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more. A server-side apply creates them, which can be
+# limited to a name.
 - apiGroups: [""]
   resources: [configmaps]
   resourceNames:
@@ -79,14 +83,29 @@ seccompProfile:
   {{- range until 16 }}
   - {{ printf "fencedlock-epochs-%x" . }}
   {{- end }}
-  - fencedlock-fences
+  verbs: [get, create, patch, update]
+{{- if .Values.guard.enabled }}
+# The record of the fences of named targets.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fencedlock-fences]
   verbs: [get, update]
+{{- end }}
+{{- /* A release that does not install the policies cannot know whether the other one has guard.named. */}}
+{{- if and .Values.guard.enabled (or .Values.guard.named (not .Values.guard.install)) }}
+# The record is created, and tested with a dry run that creates a ConfigMap named after the boundary.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [create]
+{{- end }}
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create]
+{{- end }}
+
+{{/* The name of the heartbeat Lease, after the namespaces that are served. The operator derives the same name. */}}
+{{- define "fencedlock.heartbeat" -}}
+fencedlock-heartbeat{{ with .Values.namespaces }}-{{ uniq . | sortAlpha | join "," | sha256sum | trunc 10 }}{{ end }}
 {{- end }}
 
 {{/* What status, ui and audit --cluster read besides locks. These rules count only in a ClusterRoleBinding. */}}

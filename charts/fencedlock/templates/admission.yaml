@@ -133,6 +133,45 @@ spec:
   policyName: {{ $name }}-authorize
   validationActions: [Deny]
 ---
+# A lock's status describes its holder's pod, so its author must be allowed to read the pods that the operator reads for it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-pod-namespace
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    {{- include "fencedlock.servedNamespaces" . | nindent 4 }}
+    resourceRules:
+    - apiGroups: [fencedlock.dev]
+      apiVersions: ["*"]
+      operations: [CREATE, UPDATE]
+      resources: [fencedlocks]
+  matchConditions:
+  - name: pods-in-another-namespace
+    expression: object.spec.?coordinator.?lease.?podNamespace.orValue(request.namespace) != request.namespace
+  # Revoking an owner and recovering a lock change the spec too, and must not need this permission.
+  - name: the-coordinator-changes
+    expression: oldObject == null || object.spec.coordinator != oldObject.spec.coordinator
+  validations:
+  - expression: authorizer.group('').resource('pods').namespace(object.spec.coordinator.lease.podNamespace).check('get').allowed()
+    messageExpression: >-
+      'with podNamespace, the operator would read pods for you, so you must be allowed to: get pods in namespace '
+      + object.spec.coordinator.lease.podNamespace
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-pod-namespace
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+spec:
+  policyName: {{ $name }}-pod-namespace
+  validationActions: [Deny]
+---
 # Declaring a standby gone removes a limit, so it needs the same permission as accepting one.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

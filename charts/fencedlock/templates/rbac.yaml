@@ -71,7 +71,7 @@ rules:
 # The heartbeat, named after the namespaces that are served. A server-side apply can be limited to a name even when it creates.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  resourceNames: [fencedlock-heartbeat{{ with .Values.namespaces }}-{{ uniq . | sortAlpha | join "," | sha256sum | trunc 10 }}{{ end }}]
+  resourceNames: [{{ include "fencedlock.heartbeat" . }}]
   verbs: [create, patch]
 # The record of enforcing guards, which outlives their boundaries and namespaces. It is created in the same way.
 - apiGroups: [""]

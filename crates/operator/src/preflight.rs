@@ -1,8 +1,9 @@
 //! Checks the operator's RBAC permissions and CRDs, for `fencedlock check` and `operator --check`. A
 //! running operator instead reports these problems per lock as it encounters them.
 
+use fencedlock_client::apiserver;
 use fencedlock_core::{
-    api::{FencedLock, WriteBoundary},
+    api::{FencedLock, Identity, WriteBoundary},
     epoch::{mint, reserve},
 };
 use k8s_openapi::api::authorization::v1::{
@@ -23,7 +24,7 @@ use super::{
 type RequiredPermission<'a> = (&'static str, &'a str, &'a str, &'a str, &'a str);
 
 /// The permissions that the operator needs in each scope, as the chart grants them.
-const PERMISSIONS: [RequiredPermission<'static>; 18] = [
+const PERMISSIONS: [RequiredPermission<'static>; 12] = [
     ("get", "fencedlock.dev", "fencedlocks", "", ""),
     ("list", "fencedlock.dev", "fencedlocks", "", ""),
     ("watch", "fencedlock.dev", "fencedlocks", "", ""),
@@ -35,12 +36,6 @@ const PERMISSIONS: [RequiredPermission<'static>; 18] = [
     ("get", "coordination.k8s.io", "leases", "", ""),
     ("list", "coordination.k8s.io", "leases", "", ""),
     ("watch", "coordination.k8s.io", "leases", "", ""),
-    ("get", "", "pods", "", ""),
-    ("list", "", "pods", "", ""),
-    ("watch", "", "pods", "", ""),
-    ("get", "", "configmaps", "", mint::RESERVATIONS),
-    ("update", "", "configmaps", "", mint::RESERVATIONS),
-    ("create", "", "configmaps", "", ""),
     ("create", "events.k8s.io", "events", "", ""),
 ];
 
@@ -108,8 +103,8 @@ pub async fn missing_permissions(
         Scope::Cluster => &everywhere[..],
         Scope::Namespaces(names) => names,
     };
-    // The overflow reservation ConfigMaps, used in namespaces with very many locks.
-    let overflow_maps: Vec<_> = reserve::overflow_names().collect();
+    // The reservations, and their overflow in namespaces with very many locks.
+    let maps: Vec<_> = [mint::RESERVATIONS.to_owned()].into_iter().chain(reserve::overflow_names()).collect();
     let mut needed: Vec<(&str, RequiredPermission<'_>)> =
         namespaces.iter().flat_map(|n| PERMISSIONS.map(|permission| (n.as_str(), permission))).collect();
     if let Some((namespace, name)) = election {
@@ -122,13 +117,34 @@ pub async fn missing_permissions(
     if has_guard {
         needed.extend(GUARD_PERMISSIONS.map(|permission| ("", permission)));
     }
-    for (namespace, name) in
-        namespaces.iter().flat_map(|namespace| overflow_maps.iter().map(move |name| (namespace, name)))
-    {
-        needed.extend(
-            ["get", "update"].map(|verb| (namespace.as_str(), (verb, "", "configmaps", "", name.as_str()))),
-        );
+    for namespace in namespaces {
+        // The roles of earlier releases allow any creation. The chart's allow an apply of these names.
+        let creates_any =
+            is_allowed(client, account, namespace, &("create", "", "configmaps", "", "")).await?;
+        let verbs = if creates_any { &["get", "update"][..] } else { &["get", "update", "create", "patch"] };
+        for name in &maps {
+            needed.extend(
+                verbs.iter().map(|verb| (namespace.as_str(), (*verb, "", "configmaps", "", name.as_str()))),
+            );
+        }
     }
+    let mut missing = denied(client, account, needed).await?;
+    let pods = namespaces
+        .iter()
+        .flat_map(|n| ["get", "list", "watch"].map(|verb| (n.as_str(), (verb, "", "pods", "", ""))));
+    let missing_pods = denied(client, account, pods.collect()).await?;
+    if !missing_pods.is_empty() && (has_guard || needs_pods(client, namespaces).await) {
+        missing.extend(missing_pods);
+    }
+    Ok(missing)
+}
+
+/// Describes those of the permissions that are not granted. Each comes with its namespace.
+async fn denied(
+    client: &Client,
+    account: Option<(&str, &str)>,
+    needed: Vec<(&str, RequiredPermission<'_>)>,
+) -> Result<Vec<String>, kube::Error> {
     let mut missing = Vec::new();
     for (namespace, permission) in needed {
         if !is_allowed(client, account, namespace, &permission).await? {
@@ -136,6 +152,24 @@ pub async fn missing_permissions(
         }
     }
     Ok(missing)
+}
+
+/// Whether the holder of any lock is looked up as a pod. Also true if the locks cannot be listed.
+async fn needs_pods(client: &Client, namespaces: &[String]) -> bool {
+    let has_pod = |lock: &FencedLock| {
+        lock.spec.coordinator.lease.as_ref().is_some_and(|lease| lease.identity == Identity::Auto)
+    };
+    for namespace in namespaces {
+        let api = match namespace.as_str() {
+            "" => Api::all(client.clone()),
+            namespace => Api::namespaced(client.clone(), namespace),
+        };
+        match apiserver::list_all(&api, ListParams::default()).await {
+            Ok(locks) if !locks.iter().any(has_pod) => {}
+            _ => return true,
+        }
+    }
+    false
 }
 
 /// Whether the API server serves the kind. A 403 response is no evidence that the CRD is missing.

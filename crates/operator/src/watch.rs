@@ -97,7 +97,10 @@ async fn run_watch<K, S>(
                 }
                 Some(Err(error)) => {
                     if let Some(right) = refusal(&error, resource, namespace) {
-                        tracing::warn!(resource, namespace, right, "a watch was refused; retrying");
+                        // An installation may withhold pods on purpose, so a lasting refusal is logged once.
+                        if !matches!(*state.borrow(), WatchState::Unavailable(WatchError::Refused(_))) {
+                            tracing::warn!(resource, namespace, right, "a watch was refused; retrying");
+                        }
                         break WatchError::Refused(right);
                     }
                     tracing::warn!(resource, namespace, %error, "a watch failed; retrying");

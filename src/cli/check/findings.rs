@@ -25,6 +25,8 @@ pub(super) struct InstalledOperator {
     /// The namespaces that it serves, sorted. Empty for all.
     pub(super) namespaces: Vec<String>,
     pub(super) has_ready_pod: bool,
+    /// Whether it is ready and its chart has no heartbeat, so that an expired one is left from before a rollback.
+    pub(super) runs_without_heartbeat: bool,
     pub(super) is_scaled_to_zero: bool,
     pub(super) account: String,
     pub(super) missing_permissions: Result<Vec<String>, String>,
@@ -121,6 +123,7 @@ fn operator(release: &InstalledOperator, heartbeats: &[Heartbeat]) -> Vec<CheckR
         return vec![CheckOutcome::Fault.of("Operator", message)];
     }
     let own = heartbeats.iter().find(|own| own.home == *home && own.namespaces == release.namespaces);
+    let own = own.filter(|_| !release.runs_without_heartbeat);
     let (outcome, state) = match own.map(|own| (own, own.expired_at)) {
         Some((own, None)) => return running(own).into(),
         Some((_, Some(at))) => {
@@ -210,6 +213,7 @@ mod tests {
                 home: "home".into(),
                 namespaces: vec![],
                 has_ready_pod: true,
+                runs_without_heartbeat: false,
                 is_scaled_to_zero: false,
                 account: "fencedlock".into(),
                 missing_permissions: Ok(vec![]),

@@ -4,7 +4,10 @@ use fencedlock_audit::scan;
 use fencedlock_client::apiserver;
 use fencedlock_core::api::crd;
 use fencedlock_operator::{Scope, crd_drift, preflight, preflight::Requirements};
-use fencedlock_rules::installation::guard::{AdmissionGuard, GuardState};
+use fencedlock_rules::installation::{
+    guard::{AdmissionGuard, GuardState},
+    heartbeat::{DEPLOYMENT_SELECTOR, POLICIES_ANNOTATION, runs_without_heartbeat},
+};
 use k8s_openapi::{
     api::apps::v1::Deployment,
     apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
@@ -23,8 +26,6 @@ use crate::cli::{
     },
 };
 
-/// The chart lists its admission policies and bindings on the Deployment, as `Kind/name` with commas between.
-const POLICIES_ANNOTATION: &str = "fencedlock.dev/admission-policies";
 const OBJECTS_GUARD: &str = "ValidatingAdmissionPolicy/fencedlock-guard";
 
 /// Reads the installation. A failed read becomes part of the result, unless the cluster does not answer at all.
@@ -47,7 +48,7 @@ pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result
 }
 
 async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<InstalledOperator>, String> {
-    let params = ListParams::default().labels("app.kubernetes.io/name=fencedlock");
+    let params = ListParams::default().labels(DEPLOYMENT_SELECTOR);
     let deployments = Api::<Deployment>::all(client.clone()).list(&params).await.map_err(|error| {
         format!("the operator's Deployment cannot be read: {}", apiserver::error_message(&error))
     })?;
@@ -92,6 +93,7 @@ async fn release(
         home,
         namespaces,
         has_ready_pod: deployment.status.as_ref().and_then(|status| status.ready_replicas) > Some(0),
+        runs_without_heartbeat: runs_without_heartbeat(deployment),
         is_scaled_to_zero: deployment.spec.as_ref().and_then(|spec| spec.replicas) == Some(0),
         account: account.to_owned(),
         missing_permissions: missing_permissions.map_err(|error| apiserver::error_message(&error)),

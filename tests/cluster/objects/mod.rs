@@ -84,7 +84,7 @@ impl ObjectFixture {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let lab = Lab::on(plane).await;
         let release = ["template", "fencedlock", CHART, "--namespace", "fencedlock"];
-        let namespaces = format!("--set=namespaces={{{}}}", lab.namespace);
+        let namespaces = format!("--set=namespaces={{{}}},guard.named=true", lab.namespace);
         let output = helm(&[&release[..], &[&namespaces, "--show-only=templates/rbac.yaml"]].concat());
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         {

@@ -7,17 +7,19 @@ use fencedlock_core::api::OPERATOR_ELECTION_LABEL;
 use fencedlock_rules::installation::{
     Installation,
     guard::{AdmissionGuard, GuardObjects, PartKind},
-    heartbeat::OperatorLease,
+    heartbeat::{self, OperatorLease},
 };
 use futures::{StreamExt, stream};
 use k8s_openapi::api::{
     admissionregistration::v1::{ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding},
+    apps::v1::Deployment,
+    authorization::v1::{SelfSubjectRulesReview, SelfSubjectRulesReviewSpec},
     coordination::v1::Lease,
     rbac::v1::{Role, RoleBinding},
 };
 use kube::{
-    Api, Client,
-    api::{ApiResource, DynamicObject, ListParams},
+    Api, Client, ResourceExt,
+    api::{ApiResource, DynamicObject, ListParams, PostParams},
 };
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -33,9 +35,47 @@ pub async fn read(client: &Client, guards: BTreeSet<AdmissionGuard>) -> Installa
 }
 
 async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> {
+    let leases = listed("leases", readable_leases(client)).await?;
+    let mut operators: Vec<_> =
+        leases.iter().map(|dated| OperatorLease::new(&dated.lease, dated.expired_at())).collect();
+    let expired = leases.iter().filter(|dated| dated.expired_at().is_some());
+    for home in expired.filter_map(|dated| dated.lease.namespace()).collect::<BTreeSet<_>>() {
+        let api = Api::<Deployment>::namespaced(client.clone(), &home);
+        let params = ListParams::default().labels(heartbeat::DEPLOYMENT_SELECTOR);
+        // A team may not list them, but a chart without a heartbeat does not let it read that either.
+        let deployments = listed("deployments", api.list(&params)).await.into_iter().flatten();
+        let earlier = deployments.filter(heartbeat::runs_without_heartbeat);
+        operators.extend(earlier.map(|deployment| OperatorLease::of_deployment(&deployment)));
+    }
+    Ok(operators)
+}
+
+/// Lists the Leases of all operators, or else the heartbeats that the caller may list by name.
+async fn readable_leases(client: &Client) -> kube::Result<Vec<DatedLease>> {
     let api = Api::<Lease>::all(client.clone());
-    let leases = listed("leases", DatedLease::list(&api, OPERATOR_ELECTION_LABEL)).await?;
-    Ok(leases.iter().map(|dated| OperatorLease::new(&dated.lease, dated.expired_at())).collect())
+    let forbidden = match DatedLease::list(&api, OPERATOR_ELECTION_LABEL).await {
+        Err(kube::Error::Api(status)) if status.code == 403 => kube::Error::Api(status),
+        result => return result,
+    };
+    let mut leases = Vec::new();
+    for name in heartbeat_names(client).await.unwrap_or_default() {
+        let params =
+            ListParams::default().labels(OPERATOR_ELECTION_LABEL).fields(&format!("metadata.name={name}"));
+        leases.extend(DatedLease::list_with(&api, &params).await?);
+    }
+    if leases.is_empty() { Err(forbidden) } else { Ok(leases) }
+}
+
+/// Finds the heartbeats in the caller's permissions. Their names depend on the namespaces that are served.
+async fn heartbeat_names(client: &Client) -> kube::Result<BTreeSet<String>> {
+    let spec = SelfSubjectRulesReviewSpec { namespace: Some(client.default_namespace().to_owned()) };
+    let review = SelfSubjectRulesReview { spec, ..SelfSubjectRulesReview::default() };
+    let api = Api::<SelfSubjectRulesReview>::all(client.clone());
+    let status = api.create(&PostParams::default(), &review).await?.status;
+    let rules = status.into_iter().flat_map(|status| status.resource_rules);
+    let listable = rules.filter(|rule| rule.verbs.iter().any(|verb| verb == "list"));
+    let names = listable.filter_map(|rule| rule.resource_names).flatten();
+    Ok(names.filter(|name| name.starts_with(heartbeat::NAME_PREFIX)).collect())
 }
 
 async fn guard_objects(client: &Client, guards: &BTreeSet<AdmissionGuard>) -> GuardObjects {
@@ -68,10 +108,15 @@ async fn named(client: &Client, kind: PartKind, name: &str) -> Result<Vec<Value>
     Ok(listed(&resource.plural, api.list(&params)).await?.iter().map(|object| json!(object)).collect())
 }
 
-/// Waits for a cluster-wide list, and describes its failure.
+/// Waits for a list, and describes its failure.
 async fn listed<T>(plural: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
     match timeout(REQUEST_TIMEOUT, request).await {
         Ok(Ok(list)) => Ok(list),
+        Ok(Err(kube::Error::Api(status))) if status.code == 403 && plural == "leases" => Err(
+            "you lack the permission to read its heartbeat, or it has sent none. Ask for one of your groups in the \
+             chart's rbac.heartbeatGroups"
+                .to_owned(),
+        ),
         Ok(Err(kube::Error::Api(status))) if status.code == 403 => Err(format!(
             "you lack the permission to list {plural} cluster-wide. Ask for a ClusterRoleBinding to the \
              chart's ClusterRole fencedlock-view or fencedlock-audit"

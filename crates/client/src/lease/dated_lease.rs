@@ -39,7 +39,15 @@ impl DatedLease {
     /// # Errors
     /// If the request fails.
     pub async fn list(api: &Api<Lease>, selector: &str) -> kube::Result<Vec<Self>> {
-        let (list, server_now) = send::<ObjectList<LenientLease>>(api, Query::Labels(selector)).await?;
+        Self::list_with(api, &ListParams::default().labels(selector)).await
+    }
+
+    /// Lists the Leases that match these parameters.
+    ///
+    /// # Errors
+    /// If the request fails.
+    pub async fn list_with(api: &Api<Lease>, params: &ListParams) -> kube::Result<Vec<Self>> {
+        let (list, server_now) = send::<ObjectList<LenientLease>>(api, Query::List(params)).await?;
         Ok(list.into_iter().map(|lease| Self { lease: lease.into(), server_now }).collect())
     }
 
@@ -64,7 +72,7 @@ impl DatedLease {
 
 enum Query<'a> {
     Name(&'a str),
-    Labels(&'a str),
+    List(&'a ListParams),
 }
 
 /// Returns the body and the `Date` of a response.
@@ -75,7 +83,7 @@ async fn send<T: DeserializeOwned>(
     let builder = Request::new(api.resource_url());
     let request = match query {
         Query::Name(name) => builder.get(name, &GetParams::default()),
-        Query::Labels(selector) => builder.list(&ListParams::default().labels(selector)),
+        Query::List(params) => builder.list(params),
     };
     let request = request.map_err(kube::Error::BuildRequest)?;
     let (head, body) = api.clone().into_client().send(request.map(Body::from)).await?.into_parts();

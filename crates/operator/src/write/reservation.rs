@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use fencedlock_client::apiserver;
 use fencedlock_core::epoch::{
     mint::{RESERVATIONS, Reservation, ReservationError},
     reserve,
@@ -15,7 +16,10 @@ use fencedlock_core::epoch::{
 };
 use fencedlock_store::recent::RecentReads;
 use k8s_openapi::{api::core::v1::ConfigMap, apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry};
-use kube::{Api, Client, ResourceExt, api::PostParams};
+use kube::{
+    Api, Client, ResourceExt,
+    api::{Patch, PatchParams, PostParams},
+};
 use parking_lot::Mutex;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
@@ -313,6 +317,22 @@ fn conflict(namespace: &str) -> Error {
     Error::Conflict(format!("ConfigMap {namespace}/{RESERVATIONS}"))
 }
 
+/// Creates a ConfigMap, and fails with a conflict if it exists. RBAC can limit a creation to a name only if it
+/// is a server-side apply.
+async fn create(api: &Api<ConfigMap>, map: ConfigMap) -> kube::Result<()> {
+    // The API server ignores this precondition when it creates. No stored object meets it, because etcd's
+    // first revision is empty, so the request never overwrites a reservation.
+    let mut if_absent = map.clone();
+    if_absent.metadata.resource_version = Some("1".to_owned());
+    match api.patch(&map.name_any(), &PatchParams::apply("fencedlock"), &Patch::Apply(if_absent)).await {
+        // The roles of earlier releases allow `create` for any name, and no `patch`.
+        Err(kube::Error::Api(status)) if apiserver::is_missing_permission(&status) => {
+            api.create(&PostParams::default(), &map).await.map(drop)
+        }
+        result => result.map(drop),
+    }
+}
+
 async fn write(client: &Client, namespace: &str, mut map: ConfigMap) -> Result<WrittenConfigMap, Error> {
     #[expect(clippy::cast_precision_loss, reason = "a megabyte")]
     let written = WrittenConfigMap {
@@ -322,8 +342,8 @@ async fn write(client: &Client, namespace: &str, mut map: ConfigMap) -> Result<W
     let api = api(client, namespace);
     let name = &written.name;
     if map.metadata.resource_version.is_none() {
-        return match api.create(&PostParams::default(), &map).await {
-            Ok(_) => Ok(written),
+        return match create(&api, map).await {
+            Ok(()) => Ok(written),
             // Another replica or another lock's reconcile made it first.
             Err(kube::Error::Api(status)) if status.code == 409 => Err(conflict(namespace)),
             Err(error) => Err(api_request("create", namespace, name).classify(&error)),
@@ -348,8 +368,8 @@ async fn seal(client: &Client, namespace: &str, mut first: ConfigMap) -> Result<
             Ok(None) => {}
             Err(error) => return Err(api_request("get", namespace, &name).classify(&error)),
         }
-        match api.create(&PostParams::default(), &reserve::empty_config_map(&name)).await {
-            Ok(_) => {}
+        match create(&api, reserve::empty_config_map(&name)).await {
+            Ok(()) => {}
             Err(kube::Error::Api(status)) if status.code == 409 => {}
             Err(error) => return Err(api_request("create", namespace, &name).classify(&error)),
         }

@@ -4,12 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{api::OPERATOR_ELECTION_LABEL, util::digest::sha256};
 use k8s_openapi::{
-    api::coordination::v1::Lease,
+    api::{apps::v1::Deployment, coordination::v1::Lease},
     apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta},
     jiff::Timestamp,
 };
 use kube::ResourceExt;
 
+/// The start of every heartbeat's name.
+pub const NAME_PREFIX: &str = "fencedlock-heartbeat";
+/// Charts have this annotation on their Deployment since the operator sends a heartbeat. It lists their
+/// admission policies and bindings, as `Kind/name` with commas between.
+pub const POLICIES_ANNOTATION: &str = "fencedlock.dev/admission-policies";
+/// The labels of the chart's Deployment.
+pub const DEPLOYMENT_SELECTOR: &str = "app.kubernetes.io/name=fencedlock";
 /// The namespaces that the operator serves, separated by commas. Empty for all of them.
 pub const NAMESPACES_ANNOTATION: &str = "fencedlock.dev/namespaces";
 /// The version of the operator that renewed the heartbeat last.
@@ -22,7 +29,7 @@ pub fn metadata(namespaces: &[String]) -> ObjectMeta {
     let list = Vec::from_iter(sorted).join(",");
     let suffix = if list.is_empty() { String::new() } else { format!("-{}", &sha256(&list)[..10]) };
     ObjectMeta {
-        name: Some(format!("fencedlock-heartbeat{suffix}")),
+        name: Some(format!("{NAME_PREFIX}{suffix}")),
         labels: Some(BTreeMap::from([(OPERATOR_ELECTION_LABEL.to_owned(), "heartbeat".to_owned())])),
         annotations: Some(BTreeMap::from([
             (NAMESPACES_ANNOTATION.to_owned(), list),
@@ -36,6 +43,13 @@ pub fn metadata(namespaces: &[String]) -> ObjectMeta {
 pub fn status_written_at(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
     let writes = entries.iter().filter(|entry| entry.subresource.as_deref() == Some("status"));
     writes.filter_map(|entry| Some(entry.time.as_ref()?.0)).max()
+}
+
+/// Whether a Deployment runs an operator whose chart has no heartbeat, as after a rollback. An expired heartbeat
+/// is then its successor's, and shows no outage.
+pub fn runs_without_heartbeat(deployment: &Deployment) -> bool {
+    deployment.status.as_ref().and_then(|status| status.ready_replicas) > Some(0)
+        && !deployment.annotations().contains_key(POLICIES_ANNOTATION)
 }
 
 /// An operator's heartbeat, or the Lease of its leader election.
@@ -56,6 +70,16 @@ impl OperatorLease {
             holder: lease.spec.as_ref().and_then(|spec| spec.holder_identity.clone()).unwrap_or_default(),
             served: lease.annotations().get(NAMESPACES_ANNOTATION).cloned(),
             expired_at,
+        }
+    }
+
+    /// Stands for an operator that [`runs_without_heartbeat`]. Like an election, it names no namespaces.
+    pub fn of_deployment(deployment: &Deployment) -> Self {
+        Self {
+            namespace: deployment.namespace().unwrap_or_default(),
+            holder: format!("deployment/{}", deployment.name_any()),
+            served: None,
+            expired_at: None,
         }
     }
 

@@ -1,0 +1,32 @@
+{{- $groups := hasKey .Values.rbac "heartbeatGroups" | ternary .Values.rbac.heartbeatGroups (list "system:authenticated") }}
+{{- if and .Values.rbac.aggregate $groups }}
+# A team does not know the operator's namespace, so it lists the heartbeat by its name in all of them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "fencedlock.name" . }}-heartbeat
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+rules:
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [{{ include "fencedlock.heartbeat" . }}]
+  verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "fencedlock.name" . }}-heartbeat
+  labels:
+    {{- include "fencedlock.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "fencedlock.name" . }}-heartbeat
+subjects:
+{{- range $groups }}
+- apiGroup: rbac.authorization.k8s.io
+  kind: Group
+  name: {{ . | quote }}
+{{- end }}
+{{- end }}
