@@ -74,7 +74,7 @@ test-fast: ## run the tests that need only Rust
 	$(TEST) --no-fail-fast
 
 .PHONY: test-scripts
-test-scripts: ## test the set-up scripts
+test-scripts: ## test the set-up scripts, and that the version is that of no recorded release
 	@hack/scripts-test.sh
 
 .PHONY: test-alerts
@@ -200,10 +200,10 @@ test-controllers: ## test the guards with kube-controller-manager
 	$(call SERVER_TESTS,cluster,2) --ignored --skip compat::
 
 .PHONY: test-compat
-test-compat: ## upgrade the stored clusters of the releases before the last one
+test-compat: ## upgrade the stored clusters of the releases before the last one, and upgrade and roll back 812825b with its binary
 	@hack/deps.sh test-cluster
 	@hack/build-tools.sh > /dev/null
-	$(call SERVER_TESTS,cluster,2) --ignored compat::
+	OLDER_RELEASE=$$(hack/older-release.sh 812825b) && export OLDER_RELEASE && $(call SERVER_TESTS,cluster,2) --ignored compat::
 
 .PHONY: test-demo
 test-demo: ## check the demo's output and clean-up
@@ -249,6 +249,10 @@ image: ## build the container image without Docker, as an OCI tar; PROFILE=fast 
 .PHONY: version
 version: ## set the version everywhere, and give it the changelog's unreleased changes: VERSION=1.2.3
 	python3 hack/version.py set '$(VERSION)'
+
+.PHONY: next-version
+next-version: ## set the version everywhere, and leave the changelog open: VERSION=1.2.4
+	python3 hack/version.py next '$(VERSION)'
 
 .PHONY: program
 program: ## build this machine's binary of a release into target/programs, for `make dist PROGRAMS=…` on another machine

@@ -43,6 +43,17 @@ check() {
   passed=$((passed + 1))
 }
 
+# Two releases with one version cannot be told apart, neither by Helm nor by a node's image cache.
+python3 hack/version.py check "$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"
+python=$(python3 -c 'import sys; print(sys.executable)')
+new_machine
+git init --quiet
+mkdir -p tests/compat/0000000
+echo 0000000 > tests/compat/releases.txt
+echo 'app.kubernetes.io/version: "1.2.3"' > tests/compat/0000000/chart.yaml
+check "the version of a recorded release is refused" 1 'release 0000000 has 1.2.3 already' "$python hack/version.py check 1.2.3"
+check "another version passes" 0 '^$' "$python hack/version.py check 1.2.4"
+
 new_machine
 stand_in bin/apt-get 'echo "$*" >> apt.log; cp bin/cc bin/redis-server; cp bin/cc bin/redis-cli; cp bin/cc bin/setpriv; cp bin/cc bin/openssl'
 check "the fast tests need only Rust" 0 '^$' 'hack/deps.sh test-fast'

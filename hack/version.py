@@ -48,28 +48,54 @@ def changes(version: str) -> str:
     return section[1].strip() if section else ""
 
 
-def set_version(version: str) -> None:
+def recorded_versions() -> dict[str, str]:
+    """Returns the version of each release in tests/compat, by its commit."""
+    compat = ROOT / "tests/compat"
+    versions = {}
+    for commit in (compat / "releases.txt").read_text(encoding="utf-8").split():
+        label = re.search(rf'app\.kubernetes\.io/version: "({VERSION})"', (compat / commit / "chart.yaml").read_text(encoding="utf-8"))
+        if not label:
+            sys.exit(f"version: tests/compat/{commit}/chart.yaml names no version: record that release again")
+        versions[commit] = label[1]
+    return versions
+
+
+def require_new(version: str) -> None:
+    """A node would keep the image of a release that has the same version."""
     if not re.fullmatch(VERSION, version):
         sys.exit(f"version: {version!r} is not of the form 1.2.3, which every package format accepts")
+    for commit, recorded in recorded_versions().items():
+        if recorded == version:
+            sys.exit(f"version: release {commit} has {version} already: choose a new one, and run make next-version VERSION=…")
+
+
+def write_version(version: str) -> None:
+    require_new(version)
+    for path, pattern in places():
+        old = path.read_text(encoding="utf-8")
+        if (new := pattern.sub(rf"\g<1>{version}", old)) != old:
+            path.write_text(new, encoding="utf-8")
+
+
+def set_version(version: str) -> None:
+    require_new(version)
     is_in_changelog = bool(changes(version))
     if is_in_changelog and changes("Unreleased"):
         sys.exit(f"version: CHANGELOG.md has {version} already, and newer changes: choose a new version")
     if not is_in_changelog and not changes("Unreleased"):
         sys.exit("version: CHANGELOG.md has nothing under '## Unreleased': describe the changes first")
-    for path, pattern in places():
-        old = path.read_text(encoding="utf-8")
-        if (new := pattern.sub(rf"\g<1>{version}", old)) != old:
-            path.write_text(new, encoding="utf-8")
+    write_version(version)
     if not is_in_changelog:
         headings = f"## Unreleased\n\n## {version} - {datetime.date.today()}\n"
         CHANGELOG.write_text(CHANGELOG.read_text(encoding="utf-8").replace("## Unreleased\n", headings, 1), encoding="utf-8")
 
 
 def check(version: str) -> None:
+    require_new(version)
     for path, pattern in places():
         for _, found in pattern.findall(path.read_text(encoding="utf-8")):
             if found != version:
-                sys.exit(f"version: {path.relative_to(ROOT)} has {found} instead of {version}: run make version VERSION={version}")
+                sys.exit(f"version: {path.relative_to(ROOT)} has {found} instead of {version}: run make next-version VERSION={version}")
 
 
 def notes(version: str, homepage: str) -> str:
@@ -84,11 +110,13 @@ def notes(version: str, homepage: str) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("action", choices=["set", "check", "notes"])
+    parser.add_argument("action", choices=["next", "set", "check", "notes"])
     parser.add_argument("version")
     parser.add_argument("--homepage", default="", help="the repository's address, for the links in the notes")
     arguments = parser.parse_args()
-    if arguments.action == "set":
+    if arguments.action == "next":
+        write_version(arguments.version)
+    elif arguments.action == "set":
         set_version(arguments.version)
     elif arguments.action == "check":
         check(arguments.version)

@@ -4,6 +4,7 @@
 #[path = "../compat/76ee653/consumer.rs"]
 mod consumer;
 mod demo;
+mod rollback;
 mod shared;
 
 use std::{
