@@ -76,7 +76,8 @@ fn bindings(platform: &str) -> Vec<Binding> {
 }
 
 fn cluster(platform: &str, extra: Option<Binding>) -> Rbac {
-    let manifests: Vec<_> = bindings(platform).iter().chain(&extra).flat_map(Binding::manifests).collect();
+    let manifests: Vec<_> =
+        bindings(platform).into_iter().chain(extra).flat_map(|binding| binding.manifests()).collect();
     from_manifests(&manifests)
 }
 
