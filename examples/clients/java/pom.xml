@@ -17,7 +17,7 @@
     <dependency>
       <groupId>dev.fencedlock</groupId>
       <artifactId>fencedlock</artifactId>
-      <version>0.1.0</version>
+      <version>0.1.1</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
