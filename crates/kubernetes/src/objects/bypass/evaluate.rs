@@ -1,6 +1,6 @@
 //! Decides which holders of a bypassing permission are findings. No I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
     api::{ClaimKind, Fix, FixExt, REASON_TO_WRITE, SubjectExemption, subject::Subject},
@@ -61,12 +61,13 @@ impl BypassAudit<'_> {
         applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
     ) -> (Vec<Finding>, Vec<String>) {
         let Self { rbac, context, claim, exempt, type_field } = *self;
+        let permissions = self.with_components(permissions);
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
         let mut cluster_wide = Vec::new();
         let mut components = Vec::new();
         for (subject, SubjectBypasses { descriptions, by_writer }) in
-            self.by_subject(permissions, applies_to_owner)
+            self.by_subject(&permissions, applies_to_owner)
         {
             if exempt.iter().any(|exemption| is_named(exemption, subject)) {
                 exempted.push(subject.to_string());
@@ -112,6 +113,22 @@ impl BypassAudit<'_> {
         // List the bypasses available to owners first.
         bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
         (bypasses, notes(rbac, &components, &exempted, &cluster_wide))
+    }
+
+    /// Adds the permissions to act as a component that holds one of `permissions`.
+    fn with_components<'p>(&'p self, permissions: &'p BypassPermissions<'p>) -> BypassPermissions<'p> {
+        let holders = permissions.0.iter().flat_map(|(_, permission)| self.rbac.subjects_with(permission));
+        let holders: BTreeSet<&Subject> = holders.map(|(subject, _)| subject).collect();
+        let mut all = BypassPermissions(permissions.0.clone());
+        for holder in holders {
+            if platform::is_component(holder)
+                && !self.rbac.admins.contains(holder)
+                && !self.is_built_in(holder)
+            {
+                all.add_trusted(holder, "a privileged component");
+            }
+        }
+        all
     }
 
     /// Whether a subject is one of Kubernetes' own controllers, or an operator.

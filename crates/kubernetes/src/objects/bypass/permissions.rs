@@ -143,7 +143,7 @@ impl<'a> BypassPermissions<'a> {
             all.add_owner_identity(namespace);
         }
         for admin in admins {
-            all.add_administrator(admin);
+            all.add_trusted(admin, "an administrator");
         }
         all
     }
@@ -183,21 +183,22 @@ impl<'a> BypassPermissions<'a> {
         }
     }
 
-    /// Adds the permissions to act as an administrator, who is trusted and so is no finding itself.
-    fn add_administrator(&mut self, admin: &'a Subject) {
-        let (resource, name) = match admin {
+    /// Adds the permissions to act as a subject that is trusted, and so is no finding itself. Messages call it
+    /// `actor`.
+    pub(super) fn add_trusted(&mut self, subject: &'a Subject, actor: &str) {
+        let (resource, name) = match subject {
             Subject::User(name) => ("users", name.as_str()),
             Subject::Group(name) => ("groups", name.as_str()),
         };
         let impersonate = |group, resource| RbacPermission::new(&["impersonate"], group, resource);
         let mut permissions = Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
-        if let Some((Some(namespace), Some(name))) = admin.accounts() {
+        if let Some((Some(namespace), Some(name))) = subject.accounts() {
             let account = IMPERSONATION.map(|group| impersonate(group, "serviceaccounts"));
             let account = account.into_iter().chain([REQUEST_TOKEN]);
             permissions.extend(account.map(|permission| permission.within(namespace).named(name)));
         }
         for permission in permissions {
-            self.add("act as an administrator", permission);
+            self.add(format!("act as {actor}"), permission);
         }
     }
 

@@ -226,12 +226,15 @@ fn other_subjects_remain_bypasses_on_every_platform() {
 }
 
 #[test]
-fn acting_as_an_administrator_is_a_bypass() {
+fn acting_as_an_administrator_or_a_privileged_component_is_a_bypass() {
     for (platform, rule, name) in [
         ("kubeadm", "impersonate groups", "kubeadm:cluster-admins"),
         ("aks", "impersonate users", "clusterAdmin"),
         ("flux", "impersonate serviceaccounts", "helm-controller"),
         ("flux", "create serviceaccounts/token", "helm-controller"),
+        ("gke", "impersonate users", "system:gcp-controller-manager"),
+        ("openshift", "impersonate groups", "system:node-admins"),
+        ("k3s", "create serviceaccounts/token", "local-path-provisioner-service-account"),
     ] {
         for (name, is_bypass) in [(name, true), ("another", false)] {
             let mut extra = Binding::extra("shop/worker", rule).manifests();
