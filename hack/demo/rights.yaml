@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: fencedlock/templates/rbac.yaml
@@ -20,7 +20,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
   # Declarations are read; only their status is written.
@@ -34,12 +34,12 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch]
-  # A holder's pod tells two lives of one identity apart.
+  # A holder's pod tells two lives of one identity apart. RBAC cannot limit this to some pods or fields.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
-  # Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more; fences of named targets are recorded. RBAC cannot
-  # limit create to a name.
+  # Epochs are reserved where they outlive a FencedLock, of very many locks in sixteen more. A server-side apply creates them, which can be
+  # limited to a name.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames:
@@ -60,8 +60,13 @@ rules:
     - fencedlock-epochs-d
     - fencedlock-epochs-e
     - fencedlock-epochs-f
-    - fencedlock-fences
+    verbs: [get, create, patch, update]
+  # The record of the fences of named targets.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [fencedlock-fences]
     verbs: [get, update]
+  # The record is created, and tested with a dry run that creates a ConfigMap named after the boundary.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
@@ -83,7 +88,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [admissionregistration.k8s.io]
@@ -113,7 +118,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -132,7 +137,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -152,7 +157,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
 # The heartbeat, named after the namespaces that are served. A server-side apply can be limited to a name even when it creates.
@@ -201,7 +206,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [coordination.k8s.io]
@@ -222,7 +227,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [discovery.k8s.io]
@@ -239,7 +244,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 rules:
 - apiGroups: [""]
@@ -255,7 +260,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -275,7 +280,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -295,7 +300,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -315,7 +320,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fencedlock
     app.kubernetes.io/instance: fencedlock
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.1.1"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io

@@ -78,6 +78,9 @@ async fn missing_permission_affects_only_its_namespace() {
     lab.install_chart(&namespaces);
     let leases = revoke_access(&lab, &names[1], "leases");
     let pods = revoke_access(&lab, &names[2], "pods");
+    for name in &names {
+        lock_in(&lab, name).await;
+    }
     // `fencedlock operator --check` requires the chart's permissions and names the missing ones.
     let everywhere = Scope::Namespaces(names.iter().take(3).cloned().collect());
     let missing = check(&lab.operator_client().await, &everywhere, None).await.unwrap();
@@ -94,9 +97,6 @@ async fn missing_permission_affects_only_its_namespace() {
     let reservations = revoke_access(&lab, &names[4], "configmaps");
     let boundaries = revoke_access(&lab, &names[5], "writeboundaries");
     let _operator = lab.operator_with(&namespaces, lab.built_in_backends().await).await;
-    for name in &names {
-        lock_in(&lab, name).await;
-    }
     lab.until_in(&names[0], "a", "an epoch", |s| s.grant.is_some()).await;
 
     let forbidden = lab
@@ -149,6 +149,24 @@ async fn missing_permission_affects_only_its_namespace() {
         has_condition(s, on::OWNER_UNIQUE, "Unknown", "NotAPod")
     })
     .await;
+}
+
+/// Users who manage RBAC themselves keep those roles, and a rollback restores them before it stops this operator.
+#[tokio::test]
+async fn the_roles_of_earlier_releases_suffice_for_a_reservation() {
+    let lab = Lab::new().await;
+    let mut rules = revoke_access(&lab, &lab.namespace, "configmaps");
+    let rules = rules.as_array_mut().unwrap();
+    for rule in rules.iter_mut().filter(|rule| rule["resources"] == json!(["configmaps"])) {
+        rule["verbs"] = json!(["get", "update"]);
+    }
+    rules.push(json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}));
+    set_rules(&lab, &lab.namespace, &json!(rules));
+    let (client, scope) = (lab.operator_client().await, Scope::Namespaces(vec![lab.namespace.clone()]));
+    eventually("the check to pass", async || check(&client, &scope, None).await.unwrap().is_empty()).await;
+    let _operator = lab.operator().await;
+    lock_in(&lab, &lab.namespace).await;
+    lab.until_active("a", 1, "x").await;
 }
 
 /// Locks report a permission lost at run time, and recover on its return without any change to an object.
