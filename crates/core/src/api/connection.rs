@@ -19,11 +19,12 @@ pub struct ConnectionSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub url_key: Option<String>,
-    /// The primary's DNS name or IP address. A name without a dot is a Service in this namespace.
+    /// The primary's DNS name or IP address. A name without a dot is a Service in this namespace. Set exactly
+    /// one of `urlKey`, `host` and `hostKey`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub host: Option<String>,
-    /// The key that holds the host.
+    /// The key of the Secret that holds the host. Set exactly one of `urlKey`, `host` and `hostKey`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub host_key: Option<String>,
@@ -31,27 +32,29 @@ pub struct ConnectionSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<u16>,
-    /// The key that holds the port.
+    /// The key of the Secret that holds the port, instead of `port`. By default, `port` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub port_key: Option<String>,
-    /// The database. Not for Redis.
+    /// The database's name. Not for Redis. Defaults to the one in the URL, or in PostgreSQL to the user's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub database: Option<String>,
-    /// The key that holds the database.
+    /// The key of the Secret that holds the database's name, instead of `database`. By default, `database`
+    /// applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub database_key: Option<String>,
-    /// The operator's user.
+    /// The name of the operator's user. Defaults to the one in the URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub user: Option<String>,
-    /// The key that holds the user.
+    /// The key of the Secret that holds the user's name, instead of `user`. By default, `user` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub user_key: Option<String>,
-    /// The key that holds the password. Omit it if the URL has one, or a client certificate replaces it.
+    /// The key of the Secret that holds the password. By default, the password in the URL is used, or a client
+    /// certificate alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub password_key: Option<String>,
@@ -73,10 +76,11 @@ pub struct ConnectionTls {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_key_ref: Option<SecretKeyRef>,
     /// Accepts that users who may edit the CA's Secret can impersonate the server. Needed where SCRAM with
-    /// channel binding is unavailable: with Redis, MD5 passwords, or a login by certificate alone.
+    /// channel binding is unavailable: with Redis, MD5 passwords, or a login by certificate alone. Defaults to
+    /// `false`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust_ca_editors: Option<bool>,
-    /// Verifies the server with the public root CAs.
+    /// With `true`, the server is verified with the public root CAs. Defaults to `false`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_roots: Option<bool>,
     /// The Secret whose `tls.crt` and `tls.key` are the client certificate. Defaults to `secretName`, if that
@@ -86,7 +90,9 @@ pub struct ConnectionTls {
     pub client_secret_name: Option<String>,
 }
 
-/// The level of protection of a connection.
+/// The protection of a connection: `Disable` (plaintext), `Require` (encrypted, not verified), `VerifyCA` (a
+/// trusted CA) or `VerifyFull` (also the host's name), the default. MySQL does not support `VerifyCA`, and
+/// Redis supports only `Disable` and `VerifyFull`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum TlsMode {

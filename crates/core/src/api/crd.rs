@@ -850,6 +850,42 @@ mod tests {
         }
     }
 
+    /// `kubectl explain` shows a field's description, but not its default.
+    #[test]
+    fn every_field_of_a_spec_describes_its_values_and_its_default() {
+        let mut faults = Vec::new();
+        for (plural, schema) in schemas() {
+            walk(&plural, &schema["properties"]["spec"], &mut |at, node| {
+                let required = node.get("required").and_then(Value::as_array).cloned().unwrap_or_default();
+                for (name, field) in node.get("properties").and_then(Value::as_object).into_iter().flatten() {
+                    let text = field["description"].as_str().unwrap_or_default().replace('\n', " ");
+                    let says = |phrase: &str| text.to_lowercase().contains(phrase);
+                    // A field that is one of several alternatives, or that another one requires, has no default.
+                    let covers_absence = ["default", "exactly one of", "either this or", "required with"];
+                    if text.is_empty()
+                        || !required.contains(&json!(name)) && !covers_absence.into_iter().any(says)
+                    {
+                        faults.push(format!("{at}.{name} does not say what applies without it"));
+                    }
+                    for value in field["enum"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+                        if !text.contains(&format!("`{value}`")) {
+                            faults.push(format!("{at}.{name} does not explain {value}"));
+                        }
+                    }
+                }
+            });
+        }
+        assert!(faults.is_empty(), "{faults:#?}");
+    }
+
+    /// `kubectl apply` stores the whole CRD in an annotation, which may have 256 KiB.
+    #[test]
+    fn a_crd_fits_into_an_annotation() {
+        for crd in all().unwrap() {
+            assert!(serde_json::to_vec(&crd).unwrap().len() < 128 * 1024, "{}", crd.spec.names.plural);
+        }
+    }
+
     #[test]
     fn committed_crds_match_the_types() {
         for crd in all().unwrap() {

@@ -13,10 +13,11 @@ pub struct ExternalBoundary {
     /// A free-text description of the receiving service.
     #[schemars(length(min = 1, max = 256))]
     pub receiver: String,
-    /// The key by which the receiver deduplicates requests. Omit it if the receiver has none.
+    /// The key by which the receiver deduplicates requests. By default, the receiver is taken to have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<IdempotencyKey>,
-    /// A durable ledger of the operations.
+    /// The PostgreSQL table in which workers record each operation, so that unknown outcomes are reported. None
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Ledger>,
 }
@@ -28,7 +29,7 @@ pub struct IdempotencyKey {
     /// the epoch, because a new owner that repeats the work would get a new key.
     #[schemars(length(min = 1, max = 256))]
     pub template: String,
-    /// How long the receiver retains a key.
+    /// How long the receiver retains a key, such as `24h`. By default, it is taken to retain keys indefinitely.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<ShortDuration>,
 }
@@ -46,7 +47,7 @@ pub struct Ledger {
     /// The table name.
     #[schemars(length(min = 1, max = 63))]
     pub table: String,
-    /// The age at which an operation of unknown outcome is reported.
+    /// The age at which an operation of unknown outcome is reported. Defaults to `15m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unknown_after: Option<ShortDuration>,
 }

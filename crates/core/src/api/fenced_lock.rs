@@ -27,7 +27,9 @@ pub enum LockClass {
     EfficiencyOnly,
 }
 
-/// How a repeated write under the same epoch is handled by the application.
+/// How the application makes a repeated write under one epoch safe: `Transactional` (its own transactions),
+/// `IdempotencyKey` (the receiver deduplicates) or `Ledger` (a ledger of operations). It is only recorded. None
+/// by default, which the audit reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Replay {
     /// The owner's own transactions handle repeated writes.
@@ -105,33 +107,41 @@ pub enum TokenKind {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct FencedLockSpec {
-    /// Whether two concurrent owners would corrupt data, or only duplicate work. Required.
+    /// `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
+    /// only duplicate work.
     pub class: LockClass,
-    /// A sentence for the on-call engineer that describes the damage that two concurrent owners would do.
+    /// A sentence for the on-call engineer that describes the damage that two concurrent owners would do. None
+    /// by default, which the audit reports for a critical lock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub purpose: Option<String>,
     /// The mechanism that elects the lock's owner. Set exactly one of `lease` and `external`.
     pub coordinator: Coordinator,
-    /// The names of the WriteBoundaries in this namespace that must refuse a former owner of this lock.
+    /// The names of the WriteBoundaries in this namespace that must refuse a former owner of this lock. None by
+    /// default, which leaves a critical lock `Unenforced`. `fencedlock init` generates them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)))]
     pub write_boundaries: Vec<String>,
-    /// The contract that the lock needs from every boundary.
+    /// The moment from which every boundary must refuse a former owner. With `AfterActivation`, the default,
+    /// that is before the new owner's first write. Write `AfterAcceptance` if a former owner may safely write
+    /// until then, as a `conditionalUpdate` requires.
     #[serde(default)]
     pub contract: Contract,
     /// How a repeated write under the same epoch is handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
     /// The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
-    /// 2^52.
+    /// 2^52. Defaults to 0.
     #[serde(default)]
     #[schemars(range(min = 0, max = 4_503_599_627_370_496_u64))]
     pub epoch_floor: EpochFloor,
-    /// The effect of findings on a rollout that waits for this object.
+    /// What a tool that waits for the condition `Ready` sees. With `Report`, the default, no verdict delays it.
+    /// With `Block`, it waits until the lock is compliant, and fails once the lock has been `Violated`,
+    /// `Invalid` or `Unenforced` for 60 s.
     #[serde(default)]
     pub rollout: Rollout,
-    /// A request to fence a term without waiting for its Lease to expire.
+    /// A request to fence a term without waiting for its Lease to expire. `fencedlock revoke` writes it. None
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoke: Option<Revocation>,
 }
@@ -140,10 +150,12 @@ pub struct FencedLockSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Coordinator {
-    /// A Kubernetes Lease in the lock's namespace, written by any leader-election client.
+    /// A Kubernetes Lease in the lock's namespace, written by any leader-election client. Set exactly one of
+    /// `lease` and `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<LeaseCoordinator>,
-    /// A lock service outside Kubernetes, declared so that it is audited. It gets no grants.
+    /// A lock service outside Kubernetes, declared so that it is audited. It gets no grants. Set exactly one of
+    /// `lease` and `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalCoordinator>,
 }
@@ -152,13 +164,15 @@ pub struct Coordinator {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LeaseCoordinator {
-    /// The Lease's name: any DNS subdomain.
+    /// The name of the Lease that the workers hold. It need not exist yet.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// How the holder identity is interpreted.
+    /// How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
+    /// `<pod>` or `<pod>_<suffix>`. Write `Opaque` if the identity is free text that must not be matched with a
+    /// pod.
     #[serde(default)]
     pub identity: Identity,
-    /// The namespace that the holders' pods run in; the lock's own when absent.
+    /// The namespace that the holders' pods run in. Defaults to the lock's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub pod_namespace: Option<String>,
@@ -171,19 +185,22 @@ pub struct ExternalCoordinator {
     /// The name of the lock service as free text, such as Redlock, ZooKeeper or pg_advisory_lock.
     #[schemars(length(min = 1, max = 128))]
     pub system: String,
-    /// The kind of token that the service issues. Only `Ordered` can serve as the epoch.
+    /// What the service gives to an owner: `Ordered` (a number that rises with each owner), `RandomOwnerId`,
+    /// `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, set `epochs:
+    /// Database`.
     pub token: TokenKind,
     /// The source of the epochs, if it is not the service's token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epochs: Option<EpochSource>,
     /// For a lock per key, the pattern of its names, such as `report:{id}`. It is only displayed. Requires
-    /// `epochs: Database`.
+    /// `epochs: Database`. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub key: Option<String>,
 }
 
-/// The source of the epochs for a lock outside Kubernetes.
+/// The source of the epochs for a lock outside Kubernetes. With `Database`, the guarded database issues them.
+/// By default, they come from the service's token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum EpochSource {

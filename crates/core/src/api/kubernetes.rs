@@ -26,28 +26,31 @@ pub enum Reacquire {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubernetesBoundary {
-    /// How the owner is recognised.
+    /// How the owner is recognised: `PodIdentity` (by its pod, so the controller needs no change) or
+    /// `Annotation` (by the annotation `fencedlock.dev/claim`, which the worker writes).
     pub claim: ClaimKind,
-    /// The objects to guard.
+    /// The objects to guard. Each entry has a resource, and `names` or a `selector`.
     #[schemars(length(min = 1, max = 32))]
     pub targets: Vec<KubernetesTarget>,
-    /// The policy for a process that may be reacquiring the lock after another owner held it.
+    /// What happens if a process may be acquiring the lock again after another owner held it. With
+    /// `NewProcess`, the default, its grant waits until it has restarted. `Allow` grants at once, and lowers
+    /// the contract to `AfterAcceptance`.
     #[serde(default)]
     pub reacquire: Reacquire,
-    /// The names of the containers that can hold the lock. If empty, all containers of the pod.
+    /// The names of the containers that can hold the lock. Defaults to all containers of the pod.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub containers: Vec<String>,
-    /// Users other than the owner that may write `/status`.
+    /// Users other than the owner that may write `/status`. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub status_writers: Vec<RequestExemption>,
-    /// Subjects that could bypass the guard, each accepted with a reason. This grants them no write
-    /// permission.
+    /// Subjects that could bypass the guard, each accepted with a reason. This grants them no write permission.
+    /// None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exempt_subjects: Vec<SubjectExemption>,
-    /// Users other than the owner that may write the objects.
+    /// Users other than the owner that may write the objects. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exemptions: Vec<RequestExemption>,
@@ -57,7 +60,7 @@ pub struct KubernetesBoundary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KubernetesTarget {
-    /// The API group; empty for the core group.
+    /// The API group, such as `apps`. Defaults to the core group.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub group: String,
@@ -80,7 +83,7 @@ pub struct RequestExemption {
     /// The user name that the API server authenticates.
     #[schemars(length(min = 1, max = 512))]
     pub user: String,
-    /// The reason for the exemption.
+    /// Why the exemption is safe, as free text for reviewers.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }
@@ -96,7 +99,7 @@ pub struct SubjectExemption {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub group: Option<String>,
-    /// The reason for the exemption.
+    /// Why the exemption is safe, as free text for reviewers.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }

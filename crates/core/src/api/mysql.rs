@@ -23,18 +23,18 @@ pub struct MySqlBoundary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub tables: Vec<PostgresTable>,
-    /// The tables that the users in `sharedWith` write too, and that other locks may also guard. `keyColumn`
-    /// is not supported.
+    /// The tables that the users in `sharedWith` write too, and that other locks may also guard. `keyColumn` is
+    /// not supported. Set exactly one of `tables` and `sharedTables`, or neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub shared_tables: Vec<SharedTable>,
-    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
-    /// guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
-    /// library is admitted, which is the limit `UnclaimedWritesPass`.
+    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and
+    /// the guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses
+    /// the library is admitted, which is the limit `UnclaimedWritesPass`. Off by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<CheckedTransactions>,
     /// The users that may write `sharedTables` without a claim: the web tier, migrations and the workers of
-    /// other locks. A write that has a claim for this lock is always checked.
+    /// other locks. A write that has a claim for this lock is always checked. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 128)))]
     pub shared_with: Vec<String>,
@@ -45,7 +45,7 @@ pub struct MySqlBoundary {
     /// The users that the lock's workers log in as. They must not be able to bypass the guard.
     #[schemars(length(min = 1, max = 32), inner(length(min = 1, max = 128)))]
     pub writer_users: Vec<String>,
-    /// Other users or roles that could bypass the guard, each accepted with a reason.
+    /// Other users or roles that could bypass the guard, each accepted with a reason. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exempt_users: Vec<ExemptUser>,

@@ -17,12 +17,14 @@ pub struct PostgresBoundary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub tables: Vec<PostgresTable>,
-    /// The tables that the roles in `sharedWith` write too, and that other locks may also guard.
+    /// The tables that the roles in `sharedWith` write too, and that other locks may also guard. Set exactly
+    /// one of `tables` and `sharedTables`, or neither with `transactions`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64))]
     pub shared_tables: Vec<SharedTable>,
     /// The roles that may write `sharedTables` without a claim, including their members: the web tier,
     /// migrations and the workers of other locks. A write that has a claim for this lock is always checked.
+    /// None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub shared_with: Vec<String>,
@@ -30,19 +32,19 @@ pub struct PostgresBoundary {
     /// Its owner is refused afterwards. Defaults to 24 h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_retention: Option<ShortDuration>,
-    /// The application's own guarded statement. If absent, the operator installs a fence and triggers.
+    /// The application's own guarded statement. By default, the operator installs a fence and triggers instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conditional_update: Option<ConditionalUpdate>,
-    /// The roles that applications write as. Proofs write as these roles, which must not be able to bypass
-    /// the guard.
+    /// The roles that applications write as. Proofs write as these roles, which must not be able to bypass the
+    /// guard. None by default, but a proof needs at least one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub writer_roles: Vec<String>,
-    /// Other roles that could bypass the guard, each accepted with a reason.
+    /// Other roles that could bypass the guard, each accepted with a reason. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exempt_roles: Vec<ExemptRole>,
-    /// SECURITY DEFINER functions that could bypass the guard, each accepted with a reason.
+    /// SECURITY DEFINER functions that could bypass the guard, each accepted with a reason. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub exempt_functions: Vec<ExemptFunction>,
@@ -173,13 +175,13 @@ pub struct SharedTable {
     /// The table name, or `*` for every table of the schema, including those that are created later.
     #[schemars(length(min = 1, max = 63))]
     pub name: String,
-    /// With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before
-    /// they have a claim.
+    /// With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before they
+    /// have a claim. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 63)))]
     pub except: Vec<String>,
     /// For a lock with `epochs: Database`, the integer, uuid or text column that holds each row's key. The
-    /// owner of a key may then write only that key's rows.
+    /// owner of a key may then write only that key's rows. By default, it may write every row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub key_column: Option<String>,
@@ -199,16 +201,17 @@ pub struct ConditionalUpdate {
     /// The SQL statement, with `$1`-style parameters. A write counts as refused if it returns no row.
     #[schemars(length(min = 1, max = 8192))]
     pub statement: String,
-    /// The positions of the statement's parameters.
+    /// The positions of the statement's parameters: 1 stands for `$1`.
     pub parameters: Parameters,
     /// The column that holds the fence.
     #[schemars(length(min = 1, max = 63))]
     pub fence_column: String,
-    /// The column that holds the holder, when the statement carries it.
+    /// The column that holds the holder. Required with `parameters.holder`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub holder_column: Option<String>,
-    /// The key of a row that probes may use in the real table.
+    /// The key of a row that probes may use in the real table. By default, they use a temporary copy of the
+    /// table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub canary_key: Option<String>,
@@ -226,7 +229,7 @@ pub struct Parameters {
     /// The position of the epoch.
     #[schemars(range(min = 1, max = 64))]
     pub epoch: u8,
-    /// The position of the holder, if the statement has that parameter.
+    /// The position of the holder. Required with `holderColumn`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 64))]
     pub holder: Option<u8>,
@@ -238,7 +241,7 @@ pub struct ExemptRole {
     /// The role name.
     #[schemars(length(min = 1, max = 63))]
     pub role: String,
-    /// The reason for the exemption.
+    /// Why the exemption is safe, as free text for reviewers.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }
@@ -250,7 +253,7 @@ pub struct ExemptFunction {
     /// The function with its schema and argument types, as the finding names it: `public.user_search(text)`.
     #[schemars(length(min = 1, max = 1024))]
     pub function: String,
-    /// The reason for the exemption.
+    /// Why the exemption is safe, as free text for reviewers.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }

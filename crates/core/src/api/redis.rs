@@ -13,13 +13,14 @@ pub struct RedisBoundary {
     /// either this or `spec.connection`.
     #[serde(default = "Connection::unset", skip_serializing_if = "Connection::is_unset")]
     pub connection: Connection,
-    /// Enables discovery of the primary through Sentinel. The connection URL must then point to a Sentinel.
+    /// Enables discovery of the primary through Sentinel. The connection URL must then point to a Sentinel. By
+    /// default, it points to the primary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sentinel: Option<RedisSentinel>,
     /// The keys to guard, as Redis ACL patterns such as `ledger:*`. They apply to every logical database.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 512)))]
     pub keys: Vec<String>,
-    /// Other users that could write the keys, accepted with a reason.
+    /// Other users that could write the keys, accepted with a reason. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exempt_users: Vec<ExemptUser>,
@@ -39,7 +40,7 @@ pub struct ExemptUser {
     /// The user's name on the server.
     #[schemars(length(min = 1, max = 256))]
     pub user: String,
-    /// The reason for the exemption.
+    /// Why the exemption is safe, as free text for reviewers.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }

@@ -41,27 +41,29 @@ pub struct ServiceAccountBoundary {
     /// The ServiceAccount's name, in the namespace of the lock's pods. Immutable.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Whether a new grant waits for requests of former owners that have already passed admission: `Drain`
-    /// (up to 35 s), `FullDrain` (35 s, even after a rolling update) or `Ignore`.
+    /// Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (up
+    /// to 35 s), the default, `FullDrain` (35 s, even after a rolling update) or `Ignore`.
     #[serde(default)]
     pub in_flight: InFlight,
-    /// The pods whose writes are refused: `AllButOwner`, or `FormerOwners` for a controller that the operator
-    /// itself depends on.
+    /// The pods whose writes are refused: `AllButOwner`, the default, or `FormerOwners` for a controller that
+    /// the operator itself depends on.
     #[serde(default)]
     pub refuse: Refuse,
     /// Objects that every pod of the account may write. Setting it requires the permission `acceptrisk`.
-    /// Leases, Events, token reviews and access reviews need no exception.
+    /// Leases, Events, token reviews and access reviews need no exception. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exceptions: Vec<WriteException>,
-    /// The policy for a process that may be reacquiring the lock after another owner held it.
+    /// What happens if a process may be acquiring the lock again after another owner held it. With
+    /// `NewProcess`, the default, its grant waits until it has restarted. `Allow` grants at once, and lowers
+    /// the contract to `AfterAcceptance`.
     #[serde(default)]
     pub reacquire: Reacquire,
-    /// The names of the containers that can hold the lock. If empty, all containers of the pod.
+    /// The names of the containers that can hold the lock. Defaults to all containers of the pod.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub containers: Vec<String>,
-    /// Subjects that could bypass the guard, each accepted with a reason.
+    /// Subjects that could bypass the guard, each accepted with a reason. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub exempt_subjects: Vec<SubjectExemption>,
@@ -80,18 +82,18 @@ impl ServiceAccountBoundary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct WriteException {
-    /// The API group; empty for the core group.
+    /// The API group, such as `apps`. Defaults to the core group.
     #[serde(default)]
     #[schemars(length(max = 253))]
     pub group: String,
     /// The resource in the plural, optionally with a subresource, such as `secrets` or `pods/status`.
     #[schemars(length(min = 1, max = 127))]
     pub resource: String,
-    /// The objects' namespace. Omit it only for cluster-scoped resources.
+    /// The objects' namespace. By default, the resource is taken to be cluster-scoped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
-    /// The objects' names. If absent, all objects of the resource in that namespace.
+    /// The objects' names. Defaults to all objects of the resource in that namespace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 253)))]
     pub names: Vec<String>,

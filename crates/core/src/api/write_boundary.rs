@@ -55,7 +55,8 @@ pub enum GuardMode {
     Enforce,
 }
 
-/// How many writes an owner may make under one epoch.
+/// How many writes an owner may make under one epoch: `Once`, `Many`, or `Sequenced` (each has the next
+/// number). Required with `conditionalUpdate`. Omit it otherwise: it defaults to what the guard does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum WritesPerEpoch {
     /// One write per epoch: the comparison is strict.
@@ -96,8 +97,9 @@ pub enum WritesPerEpoch {
 pub struct WriteBoundarySpec {
     /// The lock whose writes this boundary guards. Immutable.
     pub lock_ref: LockRef,
-    /// The type of store or service that receives the writes. The field of the same name must be set.
-    /// Immutable.
+    /// The store or service that receives the writes: `Postgres`, `MySQL`, `Redis`, `Kubernetes` (objects),
+    /// `ServiceAccount` (all its API writes) or `External` (it cannot refuse). The field of the same name must
+    /// be set. Immutable.
     #[serde(rename = "type")]
     pub type_: BoundaryType,
     /// What the guard does with a write that is not from the current owner: `Observe`, the default, accepts and
@@ -111,37 +113,41 @@ pub struct WriteBoundarySpec {
     /// `conditionalUpdate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes_per_epoch: Option<WritesPerEpoch>,
-    /// How often the boundary is proven, and how long a proof stays valid.
+    /// How often the boundary is proven, and how long a proof stays valid. By default, it is proven every 5
+    /// minutes, and a proof is valid for 15.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<ProofSchedule>,
-    /// A time-limited acceptance of risks at this boundary.
+    /// A time-limited acceptance of risks at this boundary. None by default, so every limit in `status.limits`
+    /// that is not informational blocks the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub risk_acceptance: Option<RiskAcceptance>,
     /// Targets in this store that the worker may write without a guard, such as a log table. Setting it
-    /// requires the permission `acceptrisk`. For the types `Postgres`, `MySQL` and `Kubernetes`.
+    /// requires the permission `acceptrisk`. For the types `Postgres`, `MySQL` and `Kubernetes`. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub harmless_writes: Vec<HarmlessWrite>,
     /// The operator's connection to the store or the ledger, from Secrets of any shape. It replaces the
-    /// `connection` of `postgres`, `mysql`, `redis` or `external.ledger`, which takes only a URL.
+    /// `connection` of `postgres`, `mysql`, `redis` or `external.ledger`, which takes only a URL. Set either
+    /// this or that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection: Option<ConnectionSpec>,
-    /// Tables of a PostgreSQL database.
+    /// Tables of a PostgreSQL database. Required with `type: Postgres`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub postgres: Option<PostgresBoundary>,
-    /// Tables of a MySQL or MariaDB server.
+    /// Tables of a MySQL or MariaDB server. Required with `type: MySQL`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mysql: Option<MySqlBoundary>,
-    /// Kubernetes objects in this namespace.
+    /// Kubernetes objects in this namespace. Required with `type: Kubernetes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes: Option<KubernetesBoundary>,
-    /// Keys of a Redis or Valkey server.
+    /// Keys of a Redis or Valkey server. Required with `type: Redis`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<RedisBoundary>,
-    /// An external receiver that cannot compare epochs.
+    /// An external receiver that cannot compare epochs. Required with `type: External`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<ExternalBoundary>,
-    /// All Kubernetes API writes of one ServiceAccount.
+    /// All Kubernetes API writes of one ServiceAccount. Required with `type: ServiceAccount`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_account: Option<ServiceAccountBoundary>,
 }
@@ -174,10 +180,10 @@ pub struct LockRef {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProofSchedule {
-    /// The time between two proofs; 5 minutes when absent, at least 10 seconds.
+    /// The time between two proofs, such as `30s` or `1h`. At least `10s`. Defaults to `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval: Option<ShortDuration>,
-    /// How long a proof stays valid. Defaults to three intervals.
+    /// How long a proof stays valid, such as `30m`. At least `interval`. Defaults to three intervals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<ShortDuration>,
 }
@@ -199,7 +205,7 @@ impl ProofSchedule {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RiskAcceptance {
-    /// The limits that are accepted.
+    /// The limits that are accepted, by their names in `status.limits`.
     #[schemars(length(min = 1, max = 8))]
     pub covers: Vec<LimitName>,
     /// The team or role that accepts the risk and can be contacted about it.
@@ -212,7 +218,7 @@ pub struct RiskAcceptance {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub compensation: Option<String>,
-    /// The time at which the acceptance expires.
+    /// The time at which the acceptance expires, such as `2030-06-30T00:00:00Z`.
     pub expires: Time,
 }
 

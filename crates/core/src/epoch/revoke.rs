@@ -17,12 +17,12 @@ pub use super::recorded::RevocationStatus;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Revocation {
-    /// The term that is fenced. It never gets another grant.
+    /// The term to fence, copied from `status.grant.term`. It never gets another grant.
     pub term: Term,
-    /// The identity of the term's holder.
+    /// The identity of the term's holder, copied from `status.grant.holder`.
     #[schemars(length(min = 1, max = 512))]
     pub holder: String,
-    /// The reason for the revocation.
+    /// Why the term is revoked, as free text for the status and the Event.
     #[schemars(length(min = 1, max = 1024))]
     pub reason: String,
 }

@@ -28,18 +28,19 @@ pub struct Term {
     /// The UID of the Lease. Recreating the Lease begins a new term.
     #[schemars(length(min = 1, max = 64))]
     pub lease_uid: String,
-    /// `spec.leaseTransitions` of the Lease when the term was seen.
+    /// `spec.leaseTransitions` of the Lease when the term was seen. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease_transitions: Option<i32>,
-    /// `spec.acquireTime` of the Lease when the term was seen, in microseconds.
+    /// `spec.acquireTime` of the Lease when the term was seen, in microseconds. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "micro_time")]
     #[schemars(with = "Option<MicroTime>")]
     pub acquire_time: Option<Timestamp>,
-    /// The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present.
+    /// The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub pod_uid: Option<String>,
-    /// The Lease's resourceVersion at which the term was seen.
+    /// The Lease's resourceVersion at which the term was seen. Empty by default.
     #[serde(default)]
     #[schemars(length(max = 64))]
     pub resource_version: String,
