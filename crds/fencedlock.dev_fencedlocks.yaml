@@ -72,16 +72,19 @@ spec:
             description: "Declares a lock: its class, its coordinator, and the boundaries that guard its writes."
             properties:
               class:
-                description: >-
-                  Whether two concurrent owners would corrupt data, or only duplicate work.
-                  Required.
+                description: |-
+                  `CorrectnessCritical` if two concurrent owners would corrupt data, or `EfficiencyOnly` if they would
+                  only duplicate work.
                 enum:
                 - CorrectnessCritical
                 - EfficiencyOnly
                 type: string
               contract:
                 default: AfterActivation
-                description: The contract that the lock needs from every boundary.
+                description: |-
+                  The moment from which every boundary must refuse a former owner. With `AfterActivation`, the default,
+                  that is before the new owner's first write. Write `AfterAcceptance` if a former owner may safely write
+                  until then, as a `conditionalUpdate` requires.
                 enum:
                 - AfterActivation
                 - AfterAcceptance
@@ -92,19 +95,21 @@ spec:
                   `external`.
                 properties:
                   external:
-                    description: >-
-                      A lock service outside Kubernetes, declared so that it is audited. It gets no
-                      grants.
+                    description: |-
+                      A lock service outside Kubernetes, declared so that it is audited. It gets no grants. Set exactly one of
+                      `lease` and `external`.
                     properties:
                       epochs:
-                        description: The source of the epochs for a lock outside Kubernetes.
+                        description: |-
+                          The source of the epochs for a lock outside Kubernetes. With `Database`, the guarded database issues them.
+                          By default, they come from the service's token.
                         enum:
                         - Database
                         type: string
                       key:
                         description: |-
                           For a lock per key, the pattern of its names, such as `report:{id}`. It is only displayed. Requires
-                          `epochs: Database`.
+                          `epochs: Database`. None by default.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -119,9 +124,10 @@ spec:
                         - message: must not be blank
                           rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
                       token:
-                        description: >-
-                          The kind of token that the service issues. Only `Ordered` can serve as the
-                          epoch.
+                        description: |-
+                          What the service gives to an owner: `Ordered` (a number that rises with each owner), `RandomOwnerId`,
+                          `ClientTimestamp` or `None`. Only `Ordered` can serve as the epoch. With any other, set `epochs:
+                          Database`.
                         enum:
                         - Ordered
                         - RandomOwnerId
@@ -136,19 +142,22 @@ spec:
                     - message: "key requires epochs: Database, which keeps a fence per key"
                       rule: "!has(self.key) || has(self.epochs)"
                   lease:
-                    description: >-
-                      A Kubernetes Lease in the lock's namespace, written by any leader-election
-                      client.
+                    description: |-
+                      A Kubernetes Lease in the lock's namespace, written by any leader-election client. Set exactly one of
+                      `lease` and `external`.
                     properties:
                       identity:
                         default: Auto
-                        description: How the holder identity is interpreted.
+                        description: |-
+                          How the Lease's holder identity is read. `Auto`, the default, finds the holder's pod if the identity is
+                          `<pod>` or `<pod>_<suffix>`. Write `Opaque` if the identity is free text that must not be matched with a
+                          pod.
                         enum:
                         - Auto
                         - Opaque
                         type: string
                       name:
-                        description: "The Lease's name: any DNS subdomain."
+                        description: The name of the Lease that the workers hold. It need not exist yet.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -157,7 +166,7 @@ spec:
                           rule: >-
                             self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       podNamespace:
-                        description: The namespace that the holders' pods run in; the lock's own when absent.
+                        description: The namespace that the holders' pods run in. Defaults to the lock's own.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -175,15 +184,15 @@ spec:
                 default: 0
                 description: |-
                   The next epoch is greater than this value. Raise it after a restore; it never needs lowering. At most
-                  2^52.
+                  2^52. Defaults to 0.
                 format: int64
                 maximum: 4503599627370496
                 minimum: 0
                 type: integer
               purpose:
-                description: >-
-                  A sentence for the on-call engineer that describes the damage that two
-                  concurrent owners would do.
+                description: |-
+                  A sentence for the on-call engineer that describes the damage that two concurrent owners would do. None
+                  by default, which the audit reports for a critical lock.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -191,22 +200,27 @@ spec:
                 - message: must not be blank
                   rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
               replay:
-                description: How a repeated write under the same epoch is handled by the application.
+                description: |-
+                  How the application makes a repeated write under one epoch safe: `Transactional` (its own transactions),
+                  `IdempotencyKey` (the receiver deduplicates) or `Ledger` (a ledger of operations). It is only recorded. None
+                  by default, which the audit reports.
                 enum:
                 - Transactional
                 - IdempotencyKey
                 - Ledger
                 type: string
               revoke:
-                description: A request to fence a term without waiting for its Lease to expire.
+                description: |-
+                  A request to fence a term without waiting for its Lease to expire. `fencedlock revoke` writes it. None
+                  by default.
                 properties:
                   holder:
-                    description: The identity of the term's holder.
+                    description: The identity of the term's holder, copied from `status.grant.holder`.
                     maxLength: 512
                     minLength: 1
                     type: string
                   reason:
-                    description: The reason for the revocation.
+                    description: Why the term is revoked, as free text for the status and the Event.
                     maxLength: 1024
                     minLength: 1
                     type: string
@@ -214,14 +228,14 @@ spec:
                     - message: must not be blank
                       rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
                   term:
-                    description: The term that is fenced. It never gets another grant.
+                    description: The term to fence, copied from `status.grant.term`. It never gets another grant.
                     properties:
                       acquireTime:
-                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds."
+                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds. None by default."
                         format: date-time
                         type: string
                       leaseTransitions:
-                        description: "`spec.leaseTransitions` of the Lease when the term was seen."
+                        description: "`spec.leaseTransitions` of the Lease when the term was seen. None by default."
                         format: int32
                         type: integer
                       leaseUid:
@@ -230,14 +244,14 @@ spec:
                         minLength: 1
                         type: string
                       podUid:
-                        description: >-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared
-                          only if present.
+                        description: |-
+                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          default.
                         maxLength: 64
                         type: string
                       resourceVersion:
                         default: ""
-                        description: The Lease's resourceVersion at which the term was seen.
+                        description: The Lease's resourceVersion at which the term was seen. Empty by default.
                         maxLength: 64
                         type: string
                     required:
@@ -250,15 +264,18 @@ spec:
                 type: object
               rollout:
                 default: Report
-                description: The effect of findings on a rollout that waits for this object.
+                description: |-
+                  What a tool that waits for the condition `Ready` sees. With `Report`, the default, no verdict delays it.
+                  With `Block`, it waits until the lock is compliant, and fails once the lock has been `Violated`,
+                  `Invalid` or `Unenforced` for 60 s.
                 enum:
                 - Report
                 - Block
                 type: string
               writeBoundaries:
-                description: >-
-                  The names of the WriteBoundaries in this namespace that must refuse a former
-                  owner of this lock.
+                description: |-
+                  The names of the WriteBoundaries in this namespace that must refuse a former owner of this lock. None by
+                  default, which leaves a critical lock `Unenforced`. `fencedlock init` generates them.
                 items:
                   maxLength: 253
                   minLength: 1
@@ -483,11 +500,11 @@ spec:
                       itself.
                     properties:
                       acquireTime:
-                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds."
+                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds. None by default."
                         format: date-time
                         type: string
                       leaseTransitions:
-                        description: "`spec.leaseTransitions` of the Lease when the term was seen."
+                        description: "`spec.leaseTransitions` of the Lease when the term was seen. None by default."
                         format: int32
                         type: integer
                       leaseUid:
@@ -496,14 +513,14 @@ spec:
                         minLength: 1
                         type: string
                       podUid:
-                        description: >-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared
-                          only if present.
+                        description: |-
+                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          default.
                         maxLength: 64
                         type: string
                       resourceVersion:
                         default: ""
-                        description: The Lease's resourceVersion at which the term was seen.
+                        description: The Lease's resourceVersion at which the term was seen. Empty by default.
                         maxLength: 64
                         type: string
                     required:
@@ -714,11 +731,11 @@ spec:
                       grant.
                     properties:
                       acquireTime:
-                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds."
+                        description: "`spec.acquireTime` of the Lease when the term was seen, in microseconds. None by default."
                         format: date-time
                         type: string
                       leaseTransitions:
-                        description: "`spec.leaseTransitions` of the Lease when the term was seen."
+                        description: "`spec.leaseTransitions` of the Lease when the term was seen. None by default."
                         format: int32
                         type: integer
                       leaseUid:
@@ -727,14 +744,14 @@ spec:
                         minLength: 1
                         type: string
                       podUid:
-                        description: >-
-                          The UID of the holder's pod, if exactly one pod matches the identity. Compared
-                          only if present.
+                        description: |-
+                          The UID of the holder's pod, if exactly one pod matches the identity. Compared only if present. None by
+                          default.
                         maxLength: 64
                         type: string
                       resourceVersion:
                         default: ""
-                        description: The Lease's resourceVersion at which the term was seen.
+                        description: The Lease's resourceVersion at which the term was seen. Empty by default.
                         maxLength: 64
                         type: string
                     required:

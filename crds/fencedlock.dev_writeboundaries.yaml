@@ -64,7 +64,7 @@ spec:
                 description: |-
                   The side effects that the guard may have, by the names that the status gives, such as `PublishedTables`.
                   The operator installs no guard that has any other side effect, and reports the reason
-                  `SideEffectNotAccepted`. It never removes an installed guard for that.
+                  `SideEffectNotAccepted`. It never removes an installed guard for that. None by default.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -75,22 +75,27 @@ spec:
               connection:
                 description: |-
                   The operator's connection to the store or the ledger, from Secrets of any shape. It replaces the
-                  `connection` of `postgres`, `mysql`, `redis` or `external.ledger`, which takes only a URL.
+                  `connection` of `postgres`, `mysql`, `redis` or `external.ledger`, which takes only a URL. Set either
+                  this or that.
                 properties:
                   database:
-                    description: The database. Not for Redis.
+                    description: >-
+                      The database's name. Not for Redis. Defaults to the one in the URL, or in
+                      PostgreSQL to the user's name.
                     maxLength: 253
                     minLength: 1
                     type: string
                   databaseKey:
-                    description: The key that holds the database.
+                    description: |-
+                      The key of the Secret that holds the database's name, instead of `database`. By default, `database`
+                      applies.
                     maxLength: 253
                     minLength: 1
                     type: string
                   host:
-                    description: >-
-                      The primary's DNS name or IP address. A name without a dot is a Service in this
-                      namespace.
+                    description: |-
+                      The primary's DNS name or IP address. A name without a dot is a Service in this namespace. Set exactly
+                      one of `urlKey`, `host` and `hostKey`.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -98,14 +103,16 @@ spec:
                     - message: must be one DNS name or IP address, without a port
                       rule: self.matches('^([-._a-zA-Z0-9]+|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*)$')
                   hostKey:
-                    description: The key that holds the host.
+                    description: >-
+                      The key of the Secret that holds the host. Set exactly one of `urlKey`, `host`
+                      and `hostKey`.
                     maxLength: 253
                     minLength: 1
                     type: string
                   passwordKey:
-                    description: >-
-                      The key that holds the password. Omit it if the URL has one, or a client
-                      certificate replaces it.
+                    description: |-
+                      The key of the Secret that holds the password. By default, the password in the URL is used, or a client
+                      certificate alone.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -116,7 +123,9 @@ spec:
                     minimum: 1
                     type: integer
                   portKey:
-                    description: The key that holds the port.
+                    description: >-
+                      The key of the Secret that holds the port, instead of `port`. By default,
+                      `port` applies.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -171,7 +180,10 @@ spec:
                           rule: >-
                             self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       mode:
-                        description: The level of protection of a connection.
+                        description: |-
+                          The protection of a connection: `Disable` (plaintext), `Require` (encrypted, not verified), `VerifyCA` (a
+                          trusted CA) or `VerifyFull` (also the host's name), the default. MySQL does not support `VerifyCA`, and
+                          Redis supports only `Disable` and `VerifyFull`.
                         enum:
                         - Disable
                         - Require
@@ -179,12 +191,15 @@ spec:
                         - VerifyFull
                         type: string
                       publicRoots:
-                        description: Verifies the server with the public root CAs.
+                        description: >-
+                          With `true`, the server is verified with the public root CAs. Defaults to
+                          `false`.
                         type: boolean
                       trustCaEditors:
                         description: |-
                           Accepts that users who may edit the CA's Secret can impersonate the server. Needed where SCRAM with
-                          channel binding is unavailable: with Redis, MD5 passwords, or a login by certificate alone.
+                          channel binding is unavailable: with Redis, MD5 passwords, or a login by certificate alone. Defaults to
+                          `false`.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -202,12 +217,14 @@ spec:
                     minLength: 1
                     type: string
                   user:
-                    description: The operator's user.
+                    description: The name of the operator's user. Defaults to the one in the URL.
                     maxLength: 253
                     minLength: 1
                     type: string
                   userKey:
-                    description: The key that holds the user.
+                    description: >-
+                      The key of the Secret that holds the user's name, instead of `user`. By
+                      default, `user` applies.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -229,8 +246,8 @@ spec:
                   rule: "!has(self.urlKey) || ((!has(self.userKey) || self.userKey != self.urlKey) && (!has(self.databaseKey) || self.databaseKey != self.urlKey))"
               deletionPolicy:
                 description: |-
-                  What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens
-                  the guard, so that the application keeps working. If unset, a `ServiceAccount` guard opens when its
+                  What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens the
+                  guard, so that the application keeps working. By default, a `ServiceAccount` guard opens when its
                   boundary is deleted, and every other guard stays closed.
                 enum:
                 - Open
@@ -240,7 +257,7 @@ spec:
                   The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
                   After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
                   version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
-                  tables, where a take of a key counts as a claim.
+                  tables, where a take of a key counts as a claim. By default, one claim is enough.
                 maxLength: 32
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -248,12 +265,12 @@ spec:
                 - message: must be at least 1m
                   rule: "!self.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self) >= duration('1m')"
               external:
-                description: An external receiver that cannot compare epochs.
+                description: "An external receiver that cannot compare epochs. Required with `type: External`."
                 properties:
                   idempotencyKey:
                     description: >-
-                      The key by which the receiver deduplicates requests. Omit it if the receiver
-                      has none.
+                      The key by which the receiver deduplicates requests. By default, the receiver
+                      is taken to have none.
                     properties:
                       template:
                         description: |-
@@ -270,7 +287,9 @@ spec:
                             new owner that repeats the work would get a new key
                           rule: self.matches('^([^{}]|\\{(workItem|lock|namespace)\\})*$')
                       ttl:
-                        description: How long the receiver retains a key.
+                        description: >-
+                          How long the receiver retains a key, such as `24h`. By default, it is taken to
+                          retain keys indefinitely.
                         maxLength: 32
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -278,7 +297,9 @@ spec:
                     - template
                     type: object
                   ledger:
-                    description: A durable ledger of the operations.
+                    description: |-
+                      The PostgreSQL table in which workers record each operation, so that unknown outcomes are reported. None
+                      by default.
                     properties:
                       connection:
                         description: >-
@@ -322,7 +343,7 @@ spec:
                         minLength: 1
                         type: string
                       unknownAfter:
-                        description: The age at which an operation of unknown outcome is reported.
+                        description: The age at which an operation of unknown outcome is reported. Defaults to `15m`.
                         maxLength: 32
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -344,7 +365,8 @@ spec:
               harmlessWrites:
                 description: |-
                   Targets in this store that the worker may write without a guard, such as a log table. Setting it
-                  requires the permission `acceptrisk`. For the types `Postgres`, `MySQL` and `Kubernetes`.
+                  requires the permission `acceptrisk`. For the types `Postgres`, `MySQL` and `Kubernetes`. None by
+                  default.
                 items:
                   description: >-
                     Targets that the worker may write without a guard, because a former owner's
@@ -376,18 +398,20 @@ spec:
                 - target
                 x-kubernetes-list-type: map
               kubernetes:
-                description: Kubernetes objects in this namespace.
+                description: "Kubernetes objects in this namespace. Required with `type: Kubernetes`."
                 properties:
                   claim:
-                    description: How the owner is recognised.
+                    description: |-
+                      How the owner is recognised: `PodIdentity` (by its pod, so the controller needs no change) or
+                      `Annotation` (by the annotation `fencedlock.dev/claim`, which the worker writes).
                     enum:
                     - PodIdentity
                     - Annotation
                     type: string
                   containers:
                     description: >-
-                      The names of the containers that can hold the lock. If empty, all containers of
-                      the pod.
+                      The names of the containers that can hold the lock. Defaults to all containers
+                      of the pod.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -397,8 +421,8 @@ spec:
                     x-kubernetes-list-type: set
                   exemptSubjects:
                     description: |-
-                      Subjects that could bypass the guard, each accepted with a reason. This grants them no write
-                      permission.
+                      Subjects that could bypass the guard, each accepted with a reason. This grants them no write permission.
+                      None by default.
                     items:
                       description: A subject that could bypass the guard, accepted with a reason.
                       properties:
@@ -408,7 +432,7 @@ spec:
                           minLength: 1
                           type: string
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -429,12 +453,12 @@ spec:
                     maxItems: 32
                     type: array
                   exemptions:
-                    description: Users other than the owner that may write the objects.
+                    description: Users other than the owner that may write the objects. None by default.
                     items:
                       description: A user who may write although it does not own the lock.
                       properties:
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -457,20 +481,21 @@ spec:
                     x-kubernetes-list-type: map
                   reacquire:
                     default: NewProcess
-                    description: >-
-                      The policy for a process that may be reacquiring the lock after another owner
-                      held it.
+                    description: |-
+                      What happens if a process may be acquiring the lock again after another owner held it. With
+                      `NewProcess`, the default, its grant waits until it has restarted. `Allow` grants at once, and lowers
+                      the contract to `AfterAcceptance`.
                     enum:
                     - NewProcess
                     - Allow
                     type: string
                   statusWriters:
-                    description: Users other than the owner that may write `/status`.
+                    description: Users other than the owner that may write `/status`. None by default.
                     items:
                       description: A user who may write although it does not own the lock.
                       properties:
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -492,13 +517,13 @@ spec:
                     - user
                     x-kubernetes-list-type: map
                   targets:
-                    description: The objects to guard.
+                    description: The objects to guard. Each entry has a resource, and `names` or a `selector`.
                     items:
                       description: Objects of one kind, by name or by label.
                       properties:
                         group:
                           default: ""
-                          description: The API group; empty for the core group.
+                          description: The API group, such as `apps`. Defaults to the core group.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
@@ -581,7 +606,7 @@ spec:
                 - Enforce
                 type: string
               mysql:
-                description: Tables of a MySQL or MariaDB server.
+                description: "Tables of a MySQL or MariaDB server. Required with `type: MySQL`."
                 properties:
                   connection:
                     description: |-
@@ -615,12 +640,14 @@ spec:
                     - secretKeyRef
                     type: object
                   exemptUsers:
-                    description: Other users or roles that could bypass the guard, each accepted with a reason.
+                    description: >-
+                      Other users or roles that could bypass the guard, each accepted with a reason.
+                      None by default.
                     items:
                       description: A user that could write the keys, accepted with a reason.
                       properties:
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -657,8 +684,8 @@ spec:
                     type: string
                   sharedTables:
                     description: |-
-                      The tables that the users in `sharedWith` write too, and that other locks may also guard. `keyColumn`
-                      is not supported.
+                      The tables that the users in `sharedWith` write too, and that other locks may also guard. `keyColumn` is
+                      not supported. Set exactly one of `tables` and `sharedTables`, or neither with `transactions`.
                     items:
                       description: >-
                         A table that other writers share with the lock's owner, or all tables of a
@@ -666,8 +693,8 @@ spec:
                       properties:
                         except:
                           description: |-
-                            With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before
-                            they have a claim.
+                            With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before they
+                            have a claim. None by default.
                           items:
                             maxLength: 63
                             minLength: 1
@@ -678,7 +705,7 @@ spec:
                         keyColumn:
                           description: |-
                             For a lock with `epochs: Database`, the integer, uuid or text column that holds each row's key. The
-                            owner of a key may then write only that key's rows.
+                            owner of a key may then write only that key's rows. By default, it may write every row.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -713,7 +740,7 @@ spec:
                   sharedWith:
                     description: |-
                       The users that may write `sharedTables` without a claim: the web tier, migrations and the workers of
-                      other locks. A write that has a claim for this lock is always checked.
+                      other locks. A write that has a claim for this lock is always checked. None by default.
                     items:
                       maxLength: 128
                       minLength: 1
@@ -754,9 +781,9 @@ spec:
                     x-kubernetes-list-type: map
                   transactions:
                     description: |-
-                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
-                      guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
-                      library is admitted, which is the limit `UnclaimedWritesPass`.
+                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and
+                      the guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses
+                      the library is admitted, which is the limit `UnclaimedWritesPass`. Off by default.
                     type: object
                   writerUsers:
                     description: >-
@@ -785,15 +812,17 @@ spec:
                 - message: "keyRetention must be at least 1m: the owner of a key is refused once it has passed"
                   rule: "!has(self.keyRetention) || !self.keyRetention.matches('^([0-9]{1,5}(h|m|s|ms)){1,4}$') || duration(self.keyRetention) >= duration('1m')"
               postgres:
-                description: Tables of a PostgreSQL database.
+                description: "Tables of a PostgreSQL database. Required with `type: Postgres`."
                 properties:
                   conditionalUpdate:
                     description: >-
-                      The application's own guarded statement. If absent, the operator installs a
-                      fence and triggers.
+                      The application's own guarded statement. By default, the operator installs a
+                      fence and triggers instead.
                     properties:
                       canaryKey:
-                        description: The key of a row that probes may use in the real table.
+                        description: |-
+                          The key of a row that probes may use in the real table. By default, they use a temporary copy of the
+                          table.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -803,12 +832,12 @@ spec:
                         minLength: 1
                         type: string
                       holderColumn:
-                        description: The column that holds the holder, when the statement carries it.
+                        description: The column that holds the holder. Required with `parameters.holder`.
                         maxLength: 63
                         minLength: 1
                         type: string
                       parameters:
-                        description: The positions of the statement's parameters.
+                        description: "The positions of the statement's parameters: 1 stands for `$1`."
                         properties:
                           epoch:
                             description: The position of the epoch.
@@ -817,7 +846,7 @@ spec:
                             minimum: 1
                             type: integer
                           holder:
-                            description: The position of the holder, if the statement has that parameter.
+                            description: The position of the holder. Required with `holderColumn`.
                             format: int32
                             maximum: 64
                             minimum: 1
@@ -899,7 +928,7 @@ spec:
                   exemptFunctions:
                     description: >-
                       SECURITY DEFINER functions that could bypass the guard, each accepted with a
-                      reason.
+                      reason. None by default.
                     items:
                       description: A SECURITY DEFINER function that could bypass the guard, accepted with a reason.
                       properties:
@@ -912,7 +941,7 @@ spec:
                           - message: must have a schema and argument types, such as public.user_search(text)
                             rule: self.matches('^.+\\..+\\(.*\\)$')
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -931,7 +960,8 @@ spec:
                   exemptMembersOf:
                     description: |-
                       The roles in `exemptRoles` whose exemption extends to their direct and indirect members, such as logins
-                      with generated names. It never extends to a role in `writerRoles`, or to a member of one.
+                      with generated names. It never extends to a role in `writerRoles`, or to a member of one. None by
+                      default.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -940,12 +970,14 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   exemptRoles:
-                    description: Other roles that could bypass the guard, each accepted with a reason.
+                    description: >-
+                      Other roles that could bypass the guard, each accepted with a reason. None by
+                      default.
                     items:
                       description: A role that could bypass the guard, accepted with a reason.
                       properties:
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -981,9 +1013,9 @@ spec:
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   sharedTables:
-                    description: >-
-                      The tables that the roles in `sharedWith` write too, and that other locks may
-                      also guard.
+                    description: |-
+                      The tables that the roles in `sharedWith` write too, and that other locks may also guard. Set exactly
+                      one of `tables` and `sharedTables`, or neither with `transactions`.
                     items:
                       description: >-
                         A table that other writers share with the lock's owner, or all tables of a
@@ -991,8 +1023,8 @@ spec:
                       properties:
                         except:
                           description: |-
-                            With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before
-                            they have a claim.
+                            With `*`, the tables to leave unguarded, such as lock and queue tables, which workers write before they
+                            have a claim. None by default.
                           items:
                             maxLength: 63
                             minLength: 1
@@ -1003,7 +1035,7 @@ spec:
                         keyColumn:
                           description: |-
                             For a lock with `epochs: Database`, the integer, uuid or text column that holds each row's key. The
-                            owner of a key may then write only that key's rows.
+                            owner of a key may then write only that key's rows. By default, it may write every row.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -1039,6 +1071,7 @@ spec:
                     description: |-
                       The roles that may write `sharedTables` without a claim, including their members: the web tier,
                       migrations and the workers of other locks. A write that has a claim for this lock is always checked.
+                      None by default.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -1076,14 +1109,14 @@ spec:
                     x-kubernetes-list-type: map
                   transactions:
                     description: |-
-                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
-                      guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
-                      library is admitted, which is the limit `UnclaimedWritesPass`.
+                      With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and
+                      the guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses
+                      the library is admitted, which is the limit `UnclaimedWritesPass`. Off by default.
                     type: object
                   writerRoles:
                     description: |-
-                      The roles that applications write as. Proofs write as these roles, which must not be able to bypass
-                      the guard.
+                      The roles that applications write as. Proofs write as these roles, which must not be able to bypass the
+                      guard. None by default, but a proof needs at least one.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -1112,15 +1145,21 @@ spec:
                 - message: each role in exemptMembersOf must also be in exemptRoles, with a reason
                   rule: "!has(self.exemptMembersOf) || self.exemptMembersOf.all(name, has(self.exemptRoles) && self.exemptRoles.exists(exempt, exempt.role == name))"
               proof:
-                description: How often the boundary is proven, and how long a proof stays valid.
+                description: |-
+                  How often the boundary is proven, and how long a proof stays valid. By default, it is proven every 5
+                  minutes, and a proof is valid for 15.
                 properties:
                   interval:
-                    description: The time between two proofs; 5 minutes when absent, at least 10 seconds.
+                    description: >-
+                      The time between two proofs, such as `30s` or `1h`. At least `10s`. Defaults to
+                      `5m`.
                     maxLength: 32
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   maxAge:
-                    description: How long a proof stays valid. Defaults to three intervals.
+                    description: >-
+                      How long a proof stays valid, such as `30m`. At least `interval`. Defaults to
+                      three intervals.
                     maxLength: 32
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -1131,7 +1170,7 @@ spec:
                 - message: "maxAge must not be shorter than interval (5m when absent): a proof would expire before it is repeated"
                   rule: "!has(self.maxAge) || duration(self.maxAge) >= (has(self.interval) ? duration(self.interval) : duration('5m'))"
               redis:
-                description: Keys of a Redis or Valkey server.
+                description: "Keys of a Redis or Valkey server. Required with `type: Redis`."
                 properties:
                   connection:
                     description: |-
@@ -1165,12 +1204,12 @@ spec:
                     - secretKeyRef
                     type: object
                   exemptUsers:
-                    description: Other users that could write the keys, accepted with a reason.
+                    description: Other users that could write the keys, accepted with a reason. None by default.
                     items:
                       description: A user that could write the keys, accepted with a reason.
                       properties:
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -1211,9 +1250,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   sentinel:
-                    description: >-
-                      Enables discovery of the primary through Sentinel. The connection URL must then
-                      point to a Sentinel.
+                    description: |-
+                      Enables discovery of the primary through Sentinel. The connection URL must then point to a Sentinel. By
+                      default, it points to the primary.
                     properties:
                       master:
                         description: The master name in the Sentinel configuration.
@@ -1227,7 +1266,9 @@ spec:
                 - keys
                 type: object
               riskAcceptance:
-                description: A time-limited acceptance of risks at this boundary.
+                description: |-
+                  A time-limited acceptance of risks at this boundary. None by default, so every limit in `status.limits`
+                  that is not informational blocks the verdict.
                 properties:
                   acceptedBy:
                     description: The team or role that accepts the risk and can be contacted about it.
@@ -1246,7 +1287,7 @@ spec:
                     - message: must not be blank
                       rule: self.matches('[^\\s\\p{Z}\\p{Cc}\\p{Cf}]')
                   covers:
-                    description: The limits that are accepted.
+                    description: The limits that are accepted, by their names in `status.limits`.
                     items:
                       description: >-
                         The name of a risk that a proof cannot rule out. `riskAcceptance.covers` uses
@@ -1276,7 +1317,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   expires:
-                    description: The time at which the acceptance expires.
+                    description: The time at which the acceptance expires, such as `2030-06-30T00:00:00Z`.
                     format: date-time
                     type: string
                     x-kubernetes-validations:
@@ -1297,12 +1338,12 @@ spec:
                 - reason
                 type: object
               serviceAccount:
-                description: All Kubernetes API writes of one ServiceAccount.
+                description: "All Kubernetes API writes of one ServiceAccount. Required with `type: ServiceAccount`."
                 properties:
                   containers:
                     description: >-
-                      The names of the containers that can hold the lock. If empty, all containers of
-                      the pod.
+                      The names of the containers that can hold the lock. Defaults to all containers
+                      of the pod.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -1313,7 +1354,7 @@ spec:
                   exceptions:
                     description: |-
                       Objects that every pod of the account may write. Setting it requires the permission `acceptrisk`.
-                      Leases, Events, token reviews and access reviews need no exception.
+                      Leases, Events, token reviews and access reviews need no exception. None by default.
                     items:
                       description: >-
                         Objects that every pod of the account may write, whether or not it owns the
@@ -1321,7 +1362,7 @@ spec:
                       properties:
                         group:
                           default: ""
-                          description: The API group; empty for the core group.
+                          description: The API group, such as `apps`. Defaults to the core group.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
@@ -1329,7 +1370,7 @@ spec:
                             rule: >-
                               self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
                         names:
-                          description: The objects' names. If absent, all objects of the resource in that namespace.
+                          description: The objects' names. Defaults to all objects of the resource in that namespace.
                           items:
                             maxLength: 253
                             minLength: 1
@@ -1338,7 +1379,7 @@ spec:
                           minItems: 1
                           type: array
                         namespace:
-                          description: The objects' namespace. Omit it only for cluster-scoped resources.
+                          description: The objects' namespace. By default, the resource is taken to be cluster-scoped.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -1370,7 +1411,9 @@ spec:
                     maxItems: 32
                     type: array
                   exemptSubjects:
-                    description: Subjects that could bypass the guard, each accepted with a reason.
+                    description: >-
+                      Subjects that could bypass the guard, each accepted with a reason. None by
+                      default.
                     items:
                       description: A subject that could bypass the guard, accepted with a reason.
                       properties:
@@ -1380,7 +1423,7 @@ spec:
                           minLength: 1
                           type: string
                         reason:
-                          description: The reason for the exemption.
+                          description: Why the exemption is safe, as free text for reviewers.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -1403,8 +1446,8 @@ spec:
                   inFlight:
                     default: Drain
                     description: |-
-                      Whether a new grant waits for requests of former owners that have already passed admission: `Drain`
-                      (up to 35 s), `FullDrain` (35 s, even after a rolling update) or `Ignore`.
+                      Whether a new grant waits for requests of former owners that have already passed admission: `Drain` (up
+                      to 35 s), the default, `FullDrain` (35 s, even after a rolling update) or `Ignore`.
                     enum:
                     - Drain
                     - FullDrain
@@ -1423,9 +1466,10 @@ spec:
                       rule: self == oldSelf
                   reacquire:
                     default: NewProcess
-                    description: >-
-                      The policy for a process that may be reacquiring the lock after another owner
-                      held it.
+                    description: |-
+                      What happens if a process may be acquiring the lock again after another owner held it. With
+                      `NewProcess`, the default, its grant waits until it has restarted. `Allow` grants at once, and lowers
+                      the contract to `AfterAcceptance`.
                     enum:
                     - NewProcess
                     - Allow
@@ -1433,8 +1477,8 @@ spec:
                   refuse:
                     default: AllButOwner
                     description: |-
-                      The pods whose writes are refused: `AllButOwner`, or `FormerOwners` for a controller that the operator
-                      itself depends on.
+                      The pods whose writes are refused: `AllButOwner`, the default, or `FormerOwners` for a controller that
+                      the operator itself depends on.
                     enum:
                     - AllButOwner
                     - FormerOwners
@@ -1444,8 +1488,9 @@ spec:
                 type: object
               type:
                 description: |-
-                  The type of store or service that receives the writes. The field of the same name must be set.
-                  Immutable.
+                  The store or service that receives the writes: `Postgres`, `MySQL`, `Redis`, `Kubernetes` (objects),
+                  `ServiceAccount` (all its API writes) or `External` (it cannot refuse). The field of the same name must
+                  be set. Immutable.
                 enum:
                 - Postgres
                 - Kubernetes
@@ -1458,7 +1503,9 @@ spec:
                 - message: "type is immutable: create another WriteBoundary"
                   rule: self == oldSelf
               writesPerEpoch:
-                description: How many writes an owner may make under one epoch.
+                description: |-
+                  How many writes an owner may make under one epoch: `Once`, `Many`, or `Sequenced` (each has the next
+                  number). Required with `conditionalUpdate`. Omit it otherwise: it defaults to what the guard does.
                 enum:
                 - Once
                 - Many
@@ -2147,6 +2194,55 @@ spec:
                 maxLength: 128
                 minLength: 1
                 type: string
+              refusals:
+                description: >-
+                  The writes that a SQL guard in mode Enforce has refused, in groups by cause.
+                  The latest come first.
+                items:
+                  description: >-
+                    Writes that a guard refused for one cause, with no pause of ten minutes between
+                    them.
+                  properties:
+                    cause:
+                      description: "Why the writes were refused: `FormerOwner`, `NoClaim`, or `Unknown` if the guard does not record it."
+                      enum:
+                      - FormerOwner
+                      - NoClaim
+                      - Unknown
+                      type: string
+                    count:
+                      description: |-
+                        The number of writes. PostgreSQL records only the cause of the last one, which the operator assumes for
+                        all since its previous reading.
+                      format: int64
+                      maximum: 9007199254740991
+                      minimum: 1
+                      type: integer
+                    epoch:
+                      description: >-
+                        For a former owner, the epoch that the fence was at. Absent if the lock has a
+                        fence per key.
+                      format: int64
+                      maximum: 9007199254740991
+                      minimum: 1
+                      type: integer
+                    lastAt:
+                      description: When the operator learned of the last one.
+                      format: date-time
+                      type: string
+                    logins:
+                      description: The first logins that were seen. MySQL does not record them.
+                      items:
+                        maxLength: 128
+                        type: string
+                      maxItems: 4
+                      type: array
+                  required:
+                  - cause
+                  - count
+                  type: object
+                maxItems: 8
+                type: array
               refused:
                 description: |-
                   The writes that were refused at the fence's current epoch. Absent if none is known, if the guard does
@@ -2235,6 +2331,14 @@ spec:
                     maxItems: 16
                     type: array
                 type: object
+              unclaimedCounter:
+                description: >-
+                  The part of `guardCounter` that had no claim, if the guard counts that
+                  separately and it is not zero.
+                format: int64
+                maximum: 9007199254740991
+                minimum: 0
+                type: integer
               unlistedWriters:
                 description: |-
                   In mode Observe, the logins that may write a guarded SQL table and that mode Enforce would refuse, as of

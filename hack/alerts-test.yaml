@@ -144,6 +144,30 @@ tests:
   - alertname: FencedLockOwnerBlocked
     eval_time: 4m
     exp_alerts: []
+- name: a locked-out application alerts once for all replicas, until the problem clears
+  interval: 1m
+  input_series:
+  - series: fencedlock_lock_problem{problem="WritesWithoutClaim",lock_namespace="books",lock="import",pod="a"}
+    values: _x5 1x9 stale
+  - series: fencedlock_lock_problem{problem="WritesWithoutClaim",lock_namespace="books",lock="import",pod="b"}
+    values: _x5 1x9 stale
+  - series: fencedlock_lock_problem{problem="Unprotected",lock_namespace="books",lock="other",pod="a"}
+    values: 1x20
+  alert_rule_test:
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 4m
+    exp_alerts: []
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {severity: critical, lock_namespace: books, lock: import}
+      exp_annotations:
+        summary: A guard locks an application out
+        description: >-
+          Lock books/import has a guard that refused writes without a claim in the last 10 minutes. A worker runs without the lock, or another application writes its tables. See which: fencedlock status import -n books
+  - alertname: FencedLockWritesWithoutClaim
+    eval_time: 16m
+    exp_alerts: []
 - name: refused writes alert, and cease to when there are no more
   interval: 1m
   input_series:

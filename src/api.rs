@@ -31,11 +31,11 @@ pub use fencedlock_core::api::{
     LockStatusAdditions, MAX_BOUNDARIES, MySqlBoundary, NameList, OPERATOR_ELECTION_LABEL, Observed,
     ObservedWriter, OwnerGrant, OwnerStatus, OwnerTerm, Parameters, PostgresAdditions, PostgresBoundary,
     PostgresTable, ProbeOutcome, ProbeResult, Problem, Proof, ProofSchedule, Reacquire, RedisBoundary,
-    RedisSentinel, Refuse, RefusedWrites, Replay, ReplicationStatus, RequestExemption, RequiredRecovery,
-    RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef, ServiceAccountBoundary, SharedTable,
-    ShortDuration, Standby, StandbyState, SubjectExemption, TlsMode, TokenKind, UnlistedWriters, VERSION,
-    Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, WriteException, WritesPerEpoch,
-    named_lock,
+    RedisSentinel, RefusalCause, RefusalGroup, Refuse, RefusedWrites, Replay, ReplicationStatus,
+    RequestExemption, RequiredRecovery, RiskAcceptance, Rollout, SHUT_OUT_ANNOTATION, SecretKeyRef,
+    ServiceAccountBoundary, SharedTable, ShortDuration, Standby, StandbyState, SubjectExemption, TlsMode,
+    TokenKind, UnlistedWriters, VERSION, Verdict, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus,
+    WriteException, WritesPerEpoch, named_lock,
 };
 
 /// ```no_run
@@ -104,7 +104,7 @@ pub mod conditions {
             SENT_MORE_THAN_ONCE, SIDE_EFFECT_NOT_ACCEPTED, STATE_ROLLED_BACK, STORE_ANSWERS,
             STORE_UNREACHABLE, TABLE_MISSING, TAKEN_BY_OWNER, TAKEN_IN_PART, TAKES_REFUSED, TARGET_SHARED,
             TERMINATION_UNAVAILABLE, TLS_FAILED, TOKEN_NOT_BOUND, TOKEN_NOT_ORDERED, WAITING,
-            WRITER_NOT_LISTED, WRITERS_LISTED, known,
+            WRITER_NOT_LISTED, WRITERS_LISTED, WRITES_WITHOUT_CLAIM, known,
         };
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     check, copy_binary, drill,
     failure::{Failure, runtime},
-    forget_standby, guard, init, ledger, operator, recover, revoke, run, status, ui, version,
+    forget_standby, guard, init, ledger, operator, recover, reset_counts, revoke, run, status, ui, version,
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -20,6 +20,8 @@ pub(super) enum Command {
     Recover(recover::Args),
     /// Declare that the missing standbys of a lock's databases are gone for good
     ForgetStandby(forget_standby::Args),
+    /// Discard the writes that a lock's guards have counted in mode Observe
+    ResetCounts(reset_counts::Args),
     /// Test that a lock's boundaries refuse a former owner, and print a report
     Drill(drill::Args),
     /// Run a command while holding a lock
@@ -47,6 +49,7 @@ impl Command {
             Self::Revoke(args) => runtime()?.block_on(revoke::run(&args)),
             Self::Recover(args) => runtime()?.block_on(recover::run(&args)),
             Self::ForgetStandby(args) => runtime()?.block_on(forget_standby::run(&args)),
+            Self::ResetCounts(args) => runtime()?.block_on(reset_counts::run(&args)),
             Self::Drill(args) => runtime()?.block_on(drill::run(&args)),
             Self::Run(args) => run::run(&args),
             Self::CopyBinary(args) => copy_binary::run(&args),

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::{Command, builder::StyledStr};
 
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Setup", &["audit", "init", "guard"]),
+    ("Setup", &["audit", "init", "guard", "reset-counts"]),
     ("Inspection", &["status", "explain", "ui", "drill"]),
     ("Incident", &["revoke", "recover", "forget-standby", "ledger"]),
     ("Worker", &["run", "copy-binary"]),
@@ -39,6 +39,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("revoke", &["fencedlock revoke ledger-import -n books --reason 'the worker runs a bad release'"]),
     ("recover", &["fencedlock recover ledger-import -n books"]),
     ("forget-standby", &["fencedlock forget-standby ledger-import -n books"]),
+    ("reset-counts", &["fencedlock reset-counts ledger-import -n books"]),
     ("ledger print", &["fencedlock ledger print mail.yaml --writer-role mailer > ledger.sql"]),
     ("ledger list", &["fencedlock ledger list dunning-mail -n books"]),
     (

@@ -36,6 +36,7 @@ mod recover;
 #[cfg(feature = "operator")]
 mod reference;
 #[cfg(feature = "operator")]
+mod reset_counts;
 mod revoke;
 #[cfg(feature = "operator")]
 mod run;

@@ -212,6 +212,7 @@ impl Report {
             fence: found.fence,
             refused: found.refused,
             last_refused: found.last_refused,
+            refusal_detail: internal::proof::examination::RefusalDetail::Unknown,
             refused_takes: found.refused_takes,
             others: found.others,
             observed_writers: self.observed_writers,

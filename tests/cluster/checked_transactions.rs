@@ -186,6 +186,7 @@ async fn assert_fenced_from_observe_to_removal(database: &Database) {
             .is_some_and(|refused| refused.count == 1)
     };
     lab.until_boundary("db", "one refusal", has_counted).await;
+    assert!(lab.until_event("FormerOwnerRefused", "a").await.contains("refused 1 write of a former owner"));
     until_printed(&lab, &["status", "a"], "transactions that a worker library checks. It is not").await;
     until_printed(&lab, &["audit", "--cluster", "-o", "html"], "no table has a trigger").await;
 

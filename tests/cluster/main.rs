@@ -52,6 +52,7 @@ mod problems;
 mod rbac_changes;
 mod recover;
 mod redis;
+mod refusals;
 mod renewals;
 mod restore;
 mod revoke;

@@ -2,7 +2,7 @@
 
 use fencedlock::api::{BoundaryVerdict, Verdict, WriteBoundary};
 use fencedlock_lab::{Lab, RunningOperator};
-use fencedlock_test_servers::mysql::{INSERT, NOT_OWNER, OK, Server, boundary, shared};
+use fencedlock_test_servers::mysql::{INSERT, NO_CLAIM, NOT_OWNER, OK, Server, boundary, shared};
 use fencedlock_testkit::eventually;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, api::PostParams};
@@ -63,6 +63,13 @@ async fn unmodified_client_is_fenced_from_observe_to_recovery() {
     assert_eq!([second.line(), first.line()], ["written", "FL002"]);
     first.signal("CONT");
     assert_eq!(first.code(), 123);
+    lab.until_event("FormerOwnerRefused", "a").await;
+    assert!(
+        !lab.fencedlock(&["status", "a"]).contains("WritesWithoutClaim"),
+        "neither it nor a probe lacks a claim"
+    );
+    assert_eq!(server.session("worker").await.code(INSERT).await, NO_CLAIM);
+    assert!(lab.until_problem("WritesWithoutClaim").await.contains("1 write without a claim"));
 
     let (code, printed) = recover(&lab, &["--yes"]);
     assert!(code == 0 && printed.contains("yes, proven"), "{code} {printed}");

@@ -178,7 +178,7 @@ async fn locks_recover_when_a_permission_is_restored() {
     lab.until("a", "a verdict", |s| s.reason.as_deref() == Some("CannotEnforce")).await;
     let rules = revoke_access(&lab, &lab.namespace, "writeboundaries");
     let forbidden = lab.until("a", "Forbidden", |s| s.reason.as_deref() == Some("Forbidden")).await;
-    let message = condition(&forbidden, on::BOUNDARY_REGISTERED).message;
+    let message = condition(&forbidden, on::COMPLIANT).message;
     assert!(
         message.contains("writeboundaries.fencedlock.dev") && message.contains("grant it that permission"),
         "{message}"

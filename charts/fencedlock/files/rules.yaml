@@ -51,6 +51,14 @@ groups:
       summary: The owner of a lock cannot work
       description: >-
         {{ $value }} locks of class {{ $labels.class }} have an owner whose grant is {{ $labels.grant }} for 2 minutes. See which, and what it waits for: fencedlock status -A -o wide, then fencedlock status LOCK.
+  - alert: FencedLockWritesWithoutClaim
+    expr: max by (lock_namespace, lock) (fencedlock_lock_problem{problem="WritesWithoutClaim"})
+    labels:
+      severity: critical
+    annotations:
+      summary: A guard locks an application out
+      description: >-
+        {{ if $labels.lock }}Lock {{ $labels.lock_namespace }}/{{ $labels.lock }}{{ else }}A lock that the metric does not name{{ end }} has a guard that refused writes without a claim in the last 10 minutes. A worker runs without the lock, or another application writes its tables. See which: fencedlock status {{ if $labels.lock }}{{ $labels.lock }} -n {{ $labels.lock_namespace }}{{ else }}-A{{ end }}
   - alert: FencedLockWritesRefused
     expr: sum by (type) (increase(fencedlock_rejected_writes_total[15m])) > 0
     labels:

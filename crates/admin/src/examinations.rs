@@ -83,7 +83,11 @@ fn is_settling(boundary: &WriteBoundary) -> bool {
     })
 }
 
-async fn examine_one(handle: &LockHandle, name: String, boundary: Option<WriteBoundary>) -> ExaminedBoundary {
+pub(super) async fn examine_one(
+    handle: &LockHandle,
+    name: String,
+    boundary: Option<WriteBoundary>,
+) -> ExaminedBoundary {
     let unexamined = |found, reason| ExaminedBoundary {
         name: name.clone(),
         found,

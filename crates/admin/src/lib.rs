@@ -1,5 +1,5 @@
-//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby` and `drill`. They write requests to a lock
-//! and its boundaries, wait for the operator, and return typed results.
+//! The procedures behind `fencedlock revoke`, `recover`, `forget-standby`, `reset-counts` and `drill`. They write
+//! requests to a lock and its boundaries, wait for the operator, and return typed results.
 //!
 //! Start with [`LockHandle`]. No prompt and no output may come in: they belong to the commands.
 
@@ -12,6 +12,7 @@ pub mod forget_standby;
 mod lock;
 pub mod real_drill;
 pub mod recover;
+pub mod reset_counts;
 pub mod revoke;
 
 pub use error::AdminError;

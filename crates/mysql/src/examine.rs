@@ -9,8 +9,11 @@ use fencedlock_rules::{
     finding::{Finding, Obstacle, Reason},
 };
 use fencedlock_store::{
-    Examination, ExamineError, ExamineRequest, MovedBy, RefusedLoginsExt, StoreError, proof::ProbeResults,
-    side_effect::SideEffect, sql_rules, sql_rules::PROFILE,
+    Examination, ExamineError, ExamineRequest, MovedBy, RefusedLoginsExt, StoreError,
+    proof::{ProbeResults, ProbeResultsExt, examination::RefusalDetail},
+    side_effect::SideEffect,
+    sql_rules,
+    sql_rules::PROFILE,
 };
 use tokio::time::Instant;
 
@@ -359,7 +362,11 @@ impl Examiner<'_> {
         let (template, examination) = (&context.template, &mut *self.report);
         // The count comes second, because collecting adds to it. It is reported even if a log is locked.
         let collected = observed::collect(session, template, &self.installed).await;
-        examination.refused = observed::count(session, template).await?;
+        let counts = observed::count(session, template).await?;
+        examination.refused = counts.map(|counts| counts.total);
+        if let Some(counts) = counts.filter(|_| template.version == Version::Current) {
+            examination.refusal_detail = RefusalDetail::Unclaimed(counts.unclaimed);
+        }
         collected?;
         let last_claim = observed::last_claim(session, template).await?;
         examination.last_claim_at = last_claim.as_ref().map(|last| last.at);
@@ -401,6 +408,17 @@ impl Examiner<'_> {
         if installed::is_open(session, &context.template).await? {
             *answers = ProbeResults::default();
             return Err(opening::still_open());
+        }
+        // A probe also fails if its trigger was dropped after it was read. The cause says more than the probe.
+        if !answers.are_passed()
+            && let Ok(installed) = context.read(session).await
+            && !installed.is_partial
+            && let Some(altered) = installed.alterations(&context.template).pop()
+        {
+            self.report.answers = None;
+            let message = format!("{altered}. The operator will reinstall the guard");
+            self.report.findings.replace(Finding::new(Reason::GuardAltered, message));
+            return Ok(());
         }
         probed?;
         shared_canary::prove(context, session, (&self.server, self.since), answers).await

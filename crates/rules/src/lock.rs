@@ -251,7 +251,7 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             .unwrap_or_default();
         let message = "no write boundary is registered, so a former owner can still corrupt data: create a \
                        WriteBoundary for each place where this lock's writes land, and list it in \
-                       spec.writeBoundaries";
+                       spec.writeBoundaries. fencedlock init generates both";
         return row(reason::NO_BOUNDARY_REGISTERED, format!("{message}{unlisted}"));
     }
     if let Some(message) = missing_boundary_message(facts.boundaries) {
@@ -403,9 +403,7 @@ fn unproven(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
 fn accepted_or_enforced(facts: &LockVerdictInput<'_>) -> VerdictRow {
     let accepted = with_verdict(facts, BoundaryVerdict::RiskAccepted);
     if accepted.is_empty() {
-        let message = "every write boundary refused a former owner in its last complete proof; PROVEN \
-                       shows the age of the oldest proof"
-            .to_owned();
+        let message = "every write boundary refused a former owner in its last complete proof".to_owned();
         return (Verdict::Enforced, reason::ALL_BOUNDARIES_PROVEN, message);
     }
     // List accepted and proven boundaries separately: a proof of one boundary does not cover another.

@@ -18,6 +18,7 @@ use k8s_openapi::jiff::Timestamp;
 pub use super::readiness_outcome::Readiness;
 use super::{
     conditions::observing::LIST_OR_REVOKE,
+    counts_reset::CountsReset,
     trial::{self, Trial},
 };
 
@@ -171,11 +172,22 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
         return unknown("no worker has been seen since the guard was installed: let one run and write");
     }
     let activated = status.fence.as_ref().and_then(|fence| fence.activated_at.as_ref());
-    let delay = if observed.would_refuse > Some(0) { LATER_COUNT_DELAY } else { FIRST_COUNT_DELAY };
+    let reset = CountsReset::of(input.boundary);
+    let has_counted = observed.would_refuse > Some(0) || reset.is_some();
+    let delay = if has_counted { LATER_COUNT_DELAY } else { FIRST_COUNT_DELAY };
+    if reset.is_some_and(|reset| !is_older(reset.at, delay, now)) {
+        return unknown(&format!(
+            "the writes since the reset may not be counted yet: try again in {delay:?}"
+        ));
+    }
     if activated.is_some_and(|at| !is_older(at.0, delay, now)) {
         return unknown(&format!("the latest owner's writes may not be counted yet: try again in {delay:?}"));
     }
-    let period = if input.since.is_some() { "within --since" } else { "so far" };
+    let period = match reset {
+        Some(reset) => format!("since the reset {} ago", age(reset.at, now)),
+        None => "so far".to_owned(),
+    };
+    let period = if input.since.is_some() { "within --since" } else { &period };
     Readiness::Safe(format!(
         "no write {period} would have been refused (counted {counted} ago). {other_writers}"
     ))
@@ -201,9 +213,9 @@ fn refused_writers(input: &ReadinessInput<'_>, observed: &Observed) -> Option<St
     let spec = &input.boundary.spec;
     let remedy = if spec.only_checks_transactions() {
         ". These workers went on after another had taken their key. That is what mode Enforce is for, unless \
-         the lock lets several workers hold one key; --since ignores earlier writes"
+         the lock lets several workers hold one key. fencedlock reset-counts discards these counts"
     } else if spec.declares(|kind| kind.guards_tables) {
-        ". Give workers the claim, and list other roles in sharedWith; --since ignores earlier writes"
+        ". Give workers the claim, and list other roles in sharedWith. Then run fencedlock reset-counts"
     } else {
         ""
     };
@@ -274,6 +286,20 @@ mod tests {
                 "{pointer}: {readiness:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_reset_is_safe_once_later_writes_would_have_been_counted() {
+        let after_reset = |time: &str| {
+            let annotations = json!({"fencedlock.dev/counts-reset": format!("5@2026-12-01T{time}Z")});
+            assess_with("/metadata", json!({"generation": 2, "annotations": annotations}), None)
+        };
+        assert!(
+            matches!(after_reset("11:59:00"), Some(Readiness::Unknown(text)) if text.contains("since the reset"))
+        );
+        assert!(
+            matches!(after_reset("11:58:00"), Some(Readiness::Safe(text)) if text.contains("since the reset"))
+        );
     }
 
     #[test]

@@ -160,6 +160,16 @@ pub fn warnings(status: &FencedLockStatus) -> impl Iterator<Item = &Condition> {
         .filter(|condition| Truth::of(&condition.status) == Truth::False)
 }
 
+/// The message of a lock's condition whose explanation is that of the verdict.
+pub(crate) const SEE_COMPLIANT: &str = "see the Compliant condition";
+
+/// The explanation of one of a lock's conditions, which may be in another one.
+pub fn explanation<'a>(status: &'a FencedLockStatus, condition: &'a Condition) -> &'a str {
+    let compliant =
+        find(&status.conditions, on_lock::COMPLIANT).filter(|_| condition.message == SEE_COMPLIANT);
+    &compliant.unwrap_or(condition).message
+}
+
 /// Whether the lock is not fenced only because a guard that enforces has no current proof.
 pub fn may_still_refuse(status: &FencedLockStatus) -> bool {
     find(&status.conditions, on_lock::FENCED).is_some_and(|fenced| fenced.message.contains(MAY_STILL_REFUSE))

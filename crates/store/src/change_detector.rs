@@ -12,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The minimum time between two examinations that only refresh the count of mode Observe, or revisit an
-/// unchanged fault.
+/// The minimum time between two examinations that only refresh a count of writes, or revisit an unchanged
+/// fault.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A short stand-in for a value, to compare it with a later one in the same process.
@@ -29,6 +29,11 @@ pub struct Indicators {
     /// The number of writes that mode Enforce would have refused. The first are reported at once, and later ones
     /// once a minute.
     pub would_refuse: u64,
+    /// In mode Enforce, a number that changes when writes with a claim are refused, or 0 if none is known. A change
+    /// is reported at once, but at most once a minute.
+    pub refused_with_claim: u64,
+    /// The same for writes without a claim, which those of former owners must not delay.
+    pub refused_without_claim: u64,
     /// Whether the guard needs repair. It is reported once a minute, because it may have been repaired and broken
     /// again between two equal polls.
     pub needs_repair: bool,
@@ -47,13 +52,41 @@ pub struct ChangeDetector<S> {
     epoch: u64,
     reported_count: u64,
     reported_at: Option<Instant>,
+    with_claim: RefusalThrottle,
+    without_claim: RefusalThrottle,
+}
+
+/// Limits the examinations that one kind of refusal causes.
+#[derive(Default)]
+struct RefusalThrottle {
+    reported: u64,
+    reported_at: Option<Instant>,
+}
+
+impl RefusalThrottle {
+    /// Records a reading, and returns whether it calls for an examination. The first poll shows refusals of any
+    /// age, so it must not delay the report of new ones.
+    fn update(&mut self, reading: u64, is_first_poll: bool, now: Instant) -> bool {
+        let is_due = reading != 0
+            && reading != self.reported
+            && self.reported_at.is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+        if is_due {
+            (self.reported, self.reported_at) = (reading, (!is_first_poll).then_some(now));
+        }
+        is_due
+    }
 }
 
 impl<S: PartialEq> ChangeDetector<S> {
     /// Records a poll, and returns whether it calls for an examination.
     pub fn update(&mut self, state: S, poll: Indicators, now: Instant) -> bool {
         let may_refresh = self.reported_at.is_none_or(|at| now.duration_since(at) >= REFRESH_INTERVAL);
+        let is_first = self.known.is_none();
+        let has_former_owner = self.with_claim.update(poll.refused_with_claim, is_first, now);
+        let has_lockout = self.without_claim.update(poll.refused_without_claim, is_first, now);
         let is_due = self.known.as_ref().map_or(!poll.confirms_status, |known| *known != state)
+            || has_former_owner
+            || has_lockout
             || poll.epoch < self.epoch
             || poll.would_refuse != self.reported_count && (self.reported_count == 0 || may_refresh)
             || poll.needs_repair && may_refresh
@@ -105,6 +138,17 @@ mod tests {
             (second, 'a', Indicators { would_refuse, confirms_status: true, ..Indicators::default() })
         };
         assert_eq!(reported([(0, 0), (10, 0), (20, 5), (30, 9), (80, 9), (200, 9)].map(poll)), [20, 80]);
+    }
+
+    #[test]
+    fn each_kind_of_refusal_is_reported_at_once_and_then_once_a_minute() {
+        let poll = |(second, refused_with_claim, refused_without_claim)| {
+            let quiet = Indicators { confirms_status: true, ..Indicators::default() };
+            (second, 'a', Indicators { refused_with_claim, refused_without_claim, ..quiet })
+        };
+        let polls =
+            [(0, 4, 0), (10, 5, 0), (20, 6, 0), (30, 6, 1), (40, 6, 9), (70, 6, 9), (90, 6, 9), (999, 0, 9)];
+        assert_eq!(reported(polls.map(poll)), [0, 10, 30, 70, 90]);
     }
 
     #[test]

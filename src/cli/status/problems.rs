@@ -101,6 +101,8 @@ pub(super) fn readiness(
 pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'static str {
     let is_outdated = details.notes.iter().any(|note| note.is_outage)
         || status.observed_generation != details.lock.metadata.generation;
+    let is_locked_out =
+        list(details, status).iter().any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM);
     match (status.verdict, status.fenced) {
         (None, _) => {
             "It is unknown whether the data is protected, because no operator has evaluated this lock."
@@ -114,6 +116,9 @@ pub(super) fn summary(details: &LockDetails, status: &FencedLockStatus) -> &'sta
         (Some(Verdict::Violated), _) => "The data is NOT protected: a former owner can get past a guard.",
         (Some(Verdict::Enforced | Verdict::RiskAccepted), _) if is_outdated => {
             "The data was protected as declared at the last check, but this status may be out of date."
+        }
+        (Some(Verdict::Enforced), _) if is_locked_out => {
+            "The data is protected, but an application is locked out: a guard refuses its writes."
         }
         (Some(Verdict::Enforced), _) => "The data is protected: every write boundary refuses former owners.",
         (Some(Verdict::RiskAccepted), Some(Fenced::Yes)) => {

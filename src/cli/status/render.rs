@@ -14,7 +14,7 @@ use fencedlock_core::{
     util::text::{age, plural, printable, shorten},
 };
 use fencedlock_rules::{
-    readiness::Readiness, recorded, recorded::Withdrawal, service_account::excepted_targets,
+    readiness::Readiness, recorded, recorded::Withdrawal, refusals, service_account::excepted_targets,
 };
 use k8s_openapi::{api::events::v1::Event, apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::ResourceExt;
@@ -66,6 +66,7 @@ pub(super) fn render(details: &LockDetails, since: Option<Duration>, now: Timest
     for boundary in &details.boundaries {
         text.push_str(&boundary_details(boundary, details.additions.get(&boundary.name_any()), now));
     }
+    text.push_str(&refused_writes(details, now));
     text.push_str(&events(&details.events, &mut printed, now));
     let notes = details.notes.iter().filter(|note| !note.is_outage);
     for explanation in notes.map(|note| &note.text).chain(&details.list_errors) {
@@ -320,6 +321,25 @@ fn observed_writes(observed: &Observed, now: Timestamp) -> Vec<String> {
         format!("{count} by {}{target}{last}", writer.role)
     });
     total.or_else(|| observed.last.clone()).into_iter().chain(by_writer).collect()
+}
+
+/// The history of the writes that the lock's guards have refused.
+fn refused_writes(details: &LockDetails, now: Timestamp) -> String {
+    let own =
+        details.boundaries.iter().filter(|boundary| boundary.spec.lock_ref.name == details.lock.name_any());
+    let recorded = own.filter_map(|boundary| details.additions.get_key_value(&boundary.name_any()));
+    let history =
+        refusals::history(recorded.map(|(name, additions)| (name.as_str(), &additions.status.refusals[..])));
+    let row = |entry: refusals::HistoryEntry<'_>| {
+        let last =
+            entry.group.last_at.as_ref().map_or_else(|| "-".into(), |at| format!("{} ago", age(at.0, now)));
+        vec![last, entry.boundary.to_owned(), printable(&entry.text)]
+    };
+    let rows: Vec<_> = history.into_iter().map(row).collect();
+    if rows.is_empty() {
+        return String::new();
+    }
+    format!("\nRefused writes:\n{}\n", indent(&table::render(&["LAST", "BOUNDARY", "WRITES"], &rows)))
 }
 
 pub(super) fn lock_conditions(details: &LockDetails, now: Timestamp) -> String {

@@ -15,8 +15,8 @@ warning[unclassified-leader-election] at deploy/web.yaml:19
 container &quot;manager&quot; elects a leader on Lease shop/web-controller (flag --leader-elect), and no FencedLock declares it. Leader election does not stop a former leader. Declare the lock and choose its class. If it is critical, fence its API writes with a WriteBoundary of type ServiceAccount (--scaffold generates both)</failure>
         </testcase>
         <testcase name="FencedLock shop/ledger" classname="fencedlock">
-            <failure message="no write boundary is registered, so a former owner can still corrupt data: create a WriteBoundary for each place where this lock&apos;s writes land, and list it in spec.writeBoundaries" type="critical-lock-without-boundary">error[critical-lock-without-boundary] at deploy/locks.yaml:1
-no write boundary is registered, so a former owner can still corrupt data: create a WriteBoundary for each place where this lock&apos;s writes land, and list it in spec.writeBoundaries
+            <failure message="no write boundary is registered, so a former owner can still corrupt data: create a WriteBoundary for each place where this lock&apos;s writes land, and list it in spec.writeBoundaries. fencedlock init generates both" type="critical-lock-without-boundary">error[critical-lock-without-boundary] at deploy/locks.yaml:1
+no write boundary is registered, so a former owner can still corrupt data: create a WriteBoundary for each place where this lock&apos;s writes land, and list it in spec.writeBoundaries. fencedlock init generates both
 
 warning[critical-lock-without-purpose] at deploy/locks.yaml:1
 spec.purpose is not set: describe in one sentence, for the on-call engineer, what two owners would corrupt</failure>

@@ -10,7 +10,7 @@ use fencedlock_core::api::{
     conditions::{Truth, find, reason},
     kinds::FencedLockSpecExt,
 };
-use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::OwnerUnique};
+use fencedlock_rules::{evidence::LockState, fenced, fenced::Fencing, lock::OwnerUnique, recorded};
 use k8s_openapi::jiff::Timestamp;
 
 use super::{
@@ -185,7 +185,12 @@ fn worse_fencing(status: &FencedLockStatus, computed: &Fencing) -> Option<Fencin
     let fenced = status.fenced.filter(|fenced| *fenced < computed.fenced)?;
     let condition = find(&status.conditions, conditions::lock::FENCED)?;
     let reason = reason::known(&condition.reason).unwrap_or(reason::INCONCLUSIVE);
-    Some(Fencing { fenced, reason, message: condition.message.clone(), until: None })
+    Some(Fencing {
+        fenced,
+        reason,
+        message: recorded::explanation(status, condition).to_owned(),
+        until: None,
+    })
 }
 
 /// Reports a lock that is correctness-critical in the baseline and efficiency-only now, even if it is

@@ -16,6 +16,7 @@ use super::{
     fenced_lock::FencedLock,
     postgres::CheckedTransactions,
     problem::Problem,
+    refusals::RefusalGroup,
     replication::ReplicationStatus,
     write_boundary::{GuardMode, WriteBoundary},
 };
@@ -96,18 +97,18 @@ pub struct BoundarySpecAdditions {
     /// The longest time that may pass without a write with a valid claim, such as `25h` for a nightly job.
     /// After a longer silence the boundary is `Unproven`, because the workers may have been rolled back to a
     /// version that writes without claims. At least `1m`. Requires `sharedWith`, or `transactions` without
-    /// tables, where a take of a key counts as a claim.
+    /// tables, where a take of a key counts as a claim. By default, one claim is enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect_claims_every: Option<ShortDuration>,
-    /// What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens
-    /// the guard, so that the application keeps working. If unset, a `ServiceAccount` guard opens when its
+    /// What happens to the guard when this boundary or its lock is deleted. With `Open`, the operator opens the
+    /// guard, so that the application keeps working. By default, a `ServiceAccount` guard opens when its
     /// boundary is deleted, and every other guard stays closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>", extend("enum" = ["Open"]))]
     pub deletion_policy: Option<DeletionPolicy>,
     /// The side effects that the guard may have, by the names that the status gives, such as `PublishedTables`.
     /// The operator installs no guard that has any other side effect, and reports the reason
-    /// `SideEffectNotAccepted`. It never removes an installed guard for that.
+    /// `SideEffectNotAccepted`. It never removes an installed guard for that. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
     pub accept_side_effects: Vec<String>,
@@ -126,13 +127,14 @@ pub struct BoundarySpecAdditions {
 #[non_exhaustive]
 pub struct PostgresAdditions {
     /// The roles in `exemptRoles` whose exemption extends to their direct and indirect members, such as logins
-    /// with generated names. It never extends to a role in `writerRoles`, or to a member of one.
+    /// with generated names. It never extends to a role in `writerRoles`, or to a member of one. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63)))]
     pub exempt_members_of: Vec<String>,
-    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and the
-    /// guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses the
-    /// library is admitted, which is the limit `UnclaimedWritesPass`.
+    /// With `{}`, the worker libraries check each transaction of a hold, so the boundary needs no tables and
+    /// the guard no triggers. Requires a lock with `epochs: Database`. Without tables, a write that bypasses
+    /// the library is admitted, which is the limit `UnclaimedWritesPass`. Off by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<CheckedTransactions>,
 }
@@ -178,6 +180,14 @@ pub struct BoundaryStatusAdditions {
     /// What the operator remembers about the standbys and promotions of a PostgreSQL, MySQL or Redis server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationStatus>,
+    /// The writes that a SQL guard in mode Enforce has refused, in groups by cause. The latest come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8))]
+    pub refusals: Vec<RefusalGroup>,
+    /// The part of `guardCounter` that had no claim, if the guard counts that separately and it is not zero.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 9_007_199_254_740_991_u64))]
+    pub unclaimed_counter: Option<u64>,
     /// What needs attention, most urgent first. A good verdict can have problems too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]

@@ -240,10 +240,10 @@ pub struct ObservedWriter {
 
 /// Writes of former owners, or without a claim, that a boundary refused.
 ///
-/// The operator reads the guard's counter at each examination (`spec.proof.interval`). The latest writes are
-/// missing until then, and those from shortly before the fence moved are attributed to the next epoch. An
-/// operator restart loses no counts; reinstalling the guard, a failover, or a Redis server that loses its log
-/// may. PostgreSQL's counter may be up to 32 ahead after a crash.
+/// The operator reads the guard's counter at each examination, which in a SQL database follows a refusal. The
+/// latest writes are missing until then, and those from shortly before the fence moved are attributed to the
+/// next epoch. An operator restart loses no counts; reinstalling the guard, a failover, or a Redis server that
+/// loses its log may. PostgreSQL's counter may be up to 32 ahead after a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusedWrites {

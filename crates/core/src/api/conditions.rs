@@ -270,6 +270,8 @@ pub mod reason {
         RENEWALS_STOPPED = "RenewalsStopped";
         /// The operator lacks a privilege or a server setting that it needs to terminate a stalled owner.
         TERMINATION_UNAVAILABLE = "TerminationUnavailable";
+        /// A guard has recently refused writes that had no claim, so an application may be locked out.
+        WRITES_WITHOUT_CLAIM = "WritesWithoutClaim";
         /// The operator stopped because its installation is being deleted, and withdrew the verdict.
         OPERATOR_UNINSTALLED = "OperatorUninstalled";
         /// The admission policy that guards the boundary is no longer in force.

@@ -25,6 +25,7 @@ pub mod names;
 mod postgres;
 mod problem;
 mod redis;
+mod refusals;
 mod replication;
 mod service_account;
 pub mod subject;
@@ -60,6 +61,7 @@ pub use postgres::{
 };
 pub use problem::{Fix, FixExt, Problem, ProblemExt, REASON_TO_WRITE};
 pub use redis::{ExemptUser, RedisBoundary, RedisSentinel};
+pub use refusals::{RefusalCause, RefusalGroup};
 pub use replication::{
     FORGET_STANDBY_ANNOTATION, ReplicationStatus, RequiredRecovery, Standby, StandbyState,
 };

@@ -11,8 +11,8 @@ use fencedlock_store::{Fence, proof::OtherGuard};
 use serde::{Deserialize, Serialize};
 
 use super::template::{
-    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template, Version, entry,
-    guard_of, used_by,
+    CHECKED_PROCEDURES, COMMON_TABLES, EVENTS, PROCEDURES, Routine, SCHEMA, Template, UNCLAIMED_SUFFIX,
+    Version, entry, guard_of, used_by,
 };
 use crate::connection::{
     error::{Error, Result, UNKNOWN_SCHEMA, UNKNOWN_TABLE},
@@ -391,7 +391,11 @@ impl Installed {
 
     /// Whether a table's log and its procedure are in place.
     pub(crate) fn has_log(&self, template: &Template, table: &QualifiedName) -> bool {
-        self.logs.contains(&template.log(table).name) && self.has(&template.procedure(table))
+        self.has_log_tables(template, table) && self.has(&template.procedure(table))
+    }
+
+    fn has_log_tables(&self, template: &Template, table: &QualifiedName) -> bool {
+        template.logs(table).all(|log| self.logs.contains(&log.name))
     }
 
     /// Whether the log of the procedure `enter` is in place.
@@ -512,7 +516,7 @@ impl Installed {
             } else if is_same_template {
                 routines.extend(routines.is_empty().then(|| template.check()));
                 routines.push(template.procedure(table));
-                lacks_table |= !self.logs.contains(&template.log(table).name);
+                lacks_table |= !self.has_log_tables(template, table);
             }
         }
         let is_changed = |wanted: &&Routine| {
@@ -557,6 +561,7 @@ impl Installed {
                     ["function", "procedure"].map(|kind| self.routines.get(&(kind.to_owned(), name.clone())));
                 let routines = routines.map(|routine| routine.map(|r| (&r.body, &r.modified_at)));
                 texts.push(format!("{routines:?} {}", self.logs.contains(&name)));
+                texts.extend(self.logs.get(&(name + UNCLAIMED_SUFFIX)).cloned());
             }
         }
         for name in CHECKED_PROCEDURES.into_iter().filter(|_| template.is_checked()) {

@@ -18,7 +18,7 @@ use k8s_openapi::{
 
 use super::{
     installed::{self, Installed, unless_missing},
-    template::{IS_RECORD, SCHEMA, Template, entry, slot_of},
+    template::{IS_RECORD, SCHEMA, Template, UNCLAIMED_SUFFIX, entry, slot_of},
 };
 use crate::connection::{
     error::Result,
@@ -47,16 +47,31 @@ const TIME: &str = "cast(trim(leading '?' from substring_index(l.note, ' ', 1)) 
 const LOGIN: &str = "unhex(substring_index(substring_index(l.note, ' ', 2), ' ', -1))";
 const CLAIM: &str = "nullif(substring(l.note, length(substring_index(l.note, ' ', 2)) + 2), '')";
 
-/// The number of writes that were refused, or in mode Observe would have been.
-pub(crate) async fn count(session: &mut Session, template: &Template) -> Result<Option<u64>> {
+/// The numbers of writes that were refused, or in mode Observe would have been.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Counts {
+    pub(crate) total: u64,
+    /// The part that the current version has refused for having no claim.
+    pub(crate) unclaimed: u64,
+}
+
+/// Returns `None` if the guard has no log.
+pub(crate) async fn count(session: &mut Session, template: &Template) -> Result<Option<Counts>> {
     // After a crash, MySQL may report a value below that of the separators.
     let sql = format!(
-        "select (greatest(auto_increment, 2) - 2) div @@auto_increment_increment from information_schema.tables where \
-         table_schema = '{SCHEMA}' and (table_name = {} or {})",
+        "select (greatest(auto_increment, 2) - 2) div @@auto_increment_increment, table_name from \
+         information_schema.tables where table_schema = '{SCHEMA}' and (table_name = {} or {})",
         literal(&template.previous_counter().name),
         template.is_own_name("table_name")
     );
-    Ok(session.query(&sql).await?.iter().map(|row| row.number(0)).reduce(u64::saturating_add))
+    let rows = session.query(&sql).await?;
+    let unclaimed = rows.iter().filter(|row| row.text(1).ends_with(UNCLAIMED_SUFFIX));
+    let unclaimed = unclaimed.map(|row| row.number(0)).fold(0, u64::saturating_add);
+    Ok(rows
+        .iter()
+        .map(|row| row.number(0))
+        .reduce(u64::saturating_add)
+        .map(|total| Counts { total, unclaimed }))
 }
 
 /// The primary key of a claim in `former_claims`, as the procedure `take_key` computes it too.

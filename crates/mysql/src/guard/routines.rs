@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{
     ddl::{self, Definer},
     installed::{Installed, Trigger},
-    template::{ROLE, Routine, SCHEMA, Template, drop_routine, used_by},
+    template::{ROLE, Routine, SCHEMA, Template, UNCLAIMED_SUFFIX, drop_routine, used_by},
 };
 use crate::connection::{
     error::{Error, Result},
@@ -89,8 +89,13 @@ pub(crate) async fn drop_unused(
             continue;
         }
         let log = used_by(name).map(|(log, _)| log).filter(|log| !used.contains(*log));
-        let drop_log =
-            log.map(|log| format!("drop table if exists {}; ", QualifiedName::new(SCHEMA, log).quoted()));
+        let drop_log = log.map(|log| {
+            let names = [log.to_owned(), format!("{log}{UNCLAIMED_SUFFIX}")];
+            format!(
+                "drop table if exists {}; ",
+                names.map(|name| QualifiedName::new(SCHEMA, name).quoted()).join(", ")
+            )
+        });
         match ddl::run(session, SCHEMA, &(drop_log.unwrap_or_default() + &drop_routine(kind, name))).await {
             // The next examination tries again.
             Err(error) if error.is_busy() => break,

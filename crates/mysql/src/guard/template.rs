@@ -93,6 +93,9 @@ pub(crate) fn used_by(procedure: &str) -> Option<(&str, String)> {
     Some((log, check_name(guard, check)))
 }
 
+/// The end of the name of an [unclaimed counter](Template::unclaimed_counter), which begins with that of its log.
+pub(crate) const UNCLAIMED_SUFFIX: &str = "_unclaimed";
+
 fn check_name(guard: &str, text_hash: &str) -> String {
     format!("check_{guard}_{text_hash}")
 }
@@ -314,15 +317,31 @@ impl Template {
         QualifiedName::new(SCHEMA, format!("log_{}_{end}", self.tables_id))
     }
 
-    pub(crate) fn create_log(&self, table: &QualifiedName) -> [String; 2] {
-        let log = self.log(table).quoted();
-        [
-            format!(
-                "create table if not exists {log} (id varbinary(40) not null primary key, value bigint unsigned not \
-                 null auto_increment, note blob null, key (value)) engine = InnoDB"
-            ),
-            format!("insert ignore into {log} (id, value) {SEPARATORS}"),
-        ]
+    /// The table whose AUTO_INCREMENT counts the refused writes without a claim instead of the log. Nothing else
+    /// survives the rollback of a refusal, and a table has only one such counter.
+    fn unclaimed_counter(&self, table: &QualifiedName) -> Option<QualifiedName> {
+        let has_one =
+            self.mode == GuardMode::Enforce && self.version == Version::Current && *table != entry();
+        has_one.then(|| QualifiedName::new(SCHEMA, self.log(table).name + UNCLAIMED_SUFFIX))
+    }
+
+    /// The tables that the triggers of a guarded table write: its log, and its unclaimed counter if it has one.
+    pub(crate) fn logs(&self, table: &QualifiedName) -> impl Iterator<Item = QualifiedName> + use<> {
+        std::iter::once(self.log(table)).chain(self.unclaimed_counter(table))
+    }
+
+    pub(crate) fn create_log(&self, table: &QualifiedName) -> Vec<String> {
+        let create = |log: QualifiedName| {
+            let log = log.quoted();
+            [
+                format!(
+                    "create table if not exists {log} (id varbinary(40) not null primary key, value bigint unsigned \
+                     not null auto_increment, note blob null, key (value)) engine = InnoDB"
+                ),
+                format!("insert ignore into {log} (id, value) {SEPARATORS}"),
+            ]
+        };
+        self.logs(table).flat_map(create).collect()
     }
 
     /// The procedure that a table's triggers call. It runs [`Self::check`], and adds the rows that this prepares to the
@@ -345,10 +364,19 @@ impl Template {
     }
 
     fn add_to_log(&self, table: &QualifiedName) -> String {
-        let log = self.log(table).name;
-        format!(
-            "insert ignore into {SCHEMA}.{log} values (@fencedlock_row, @fencedlock_value, @fencedlock_note)"
-        )
+        let insert = |QualifiedName { name, .. }: QualifiedName| {
+            format!(
+                "insert ignore into {SCHEMA}.{name} values (@fencedlock_row, @fencedlock_value, @fencedlock_note)"
+            )
+        };
+        let to_log = insert(self.log(table));
+        match self.unclaimed_counter(table).map(insert) {
+            // Only the refusal of a write without a claim has no note.
+            Some(to_counter) => {
+                format!("if @fencedlock_note is null then {to_counter}; else {to_log}; end if")
+            }
+            None => to_log,
+        }
     }
 
     /// Whether some users may write without a claim.

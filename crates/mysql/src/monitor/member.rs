@@ -93,10 +93,14 @@ impl Member {
         let context = &self.context.with_keys(installed.has_keys()).as_installed(&installed);
         let (_, privileges) = round.privileges(session).await?;
         let mut snapshot = snapshot(context, session, server, &installed, &privileges).await?;
+        let counts = observed::count(session, &context.template).await;
         if context.template.mode == GuardMode::Observe {
-            snapshot.indicators.would_refuse =
-                observed::count(session, &context.template).await?.unwrap_or_default()
-                    + observed::count_stale(session, &context.template, &installed.logs).await?;
+            snapshot.indicators.would_refuse = counts?.unwrap_or_default().total
+                + observed::count_stale(session, &context.template, &installed.logs).await?;
+        } else if let Ok(Some(counts)) = counts {
+            // A count that cannot be read must not hide a change of the guard.
+            snapshot.indicators.refused_with_claim = counts.total - counts.unclaimed;
+            snapshot.indicators.refused_without_claim = counts.unclaimed;
         }
         Ok((snapshot, installed))
     }

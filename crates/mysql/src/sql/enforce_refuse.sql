@@ -16,7 +16,8 @@ begin
     end if;
   end;
   if @counted@ is null then
-    set @counted@ = 'yes', @fencedlock_row = lpad(connection_id() % 256, 3, '0'), @fencedlock_value = @fencedlock_probe is not null;
+    set @counted@ = 'yes', @fencedlock_row = lpad(connection_id() % 256, 3, '0'), @fencedlock_note = if(offered is null, null, x''),
+      @fencedlock_value = @fencedlock_probe is not null;
     return true;
   end if;
   set @counted@ = null, problem = case problem when 'snapshot' then @old_snapshot@ when 'format' then @other_format@ else @not_owner@ end;

@@ -5,7 +5,10 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use fencedlock_store::{ExamineRequest, proof::conclude};
+use fencedlock_store::{
+    ExamineRequest,
+    proof::{conclude, examination::RefusalDetail},
+};
 use fencedlock_test_servers::{BackendExt, FindingsExt, mysql::*};
 use fencedlock_testkit::eventually;
 use k8s_openapi::jiff::Timestamp;
@@ -36,6 +39,15 @@ async fn proof_changes_no_data_and_counts_only_real_refusals() {
     let second = prove(&backend).await;
     assert_eq!((second.server, second.refused), (first.server, Some(1)));
     assert_eq!(owner.code("commit").await, OK);
+
+    // Writes without a claim are counted separately, and one in an open transaction delays no other session.
+    assert_eq!(second.refusal_detail, RefusalDetail::Unclaimed(0));
+    let mut unclaimed = server.session("worker").await;
+    assert_eq!(unclaimed.code(&format!("start transaction; {INSERT}")).await, NO_CLAIM);
+    assert_eq!(server.session("worker").await.code(INSERT).await, NO_CLAIM);
+    assert_eq!(server.worker(2).await.code(INSERT).await, OK);
+    let third = prove(&backend).await;
+    assert_eq!((third.refused, third.refusal_detail), (Some(3), RefusalDetail::Unclaimed(2)));
 }
 
 #[tokio::test]

@@ -8,8 +8,8 @@ use fencedlock_testkit::{TIMEOUT, eventually};
 use serde_json::json;
 use tokio::sync::mpsc::unbounded_channel;
 
-/// The names of the function, the procedure and the log that the triggers of `app.t` use.
-fn called(server: &Server) -> [String; 3] {
+/// The names of the function, the procedure, the counter and the log that the triggers of `app.t` use.
+fn called(server: &Server) -> [String; 4] {
     let names = |sql: &str| -> Vec<String> {
         let body = server.sql(sql);
         body.split([' ', '(']).filter(|word| word.starts_with("fencedlock.")).map(str::to_owned).collect()
@@ -18,10 +18,10 @@ fn called(server: &Server) -> [String; 3] {
         "select action_statement from information_schema.triggers where event_object_table = 't' limit 1",
     )
     .remove(0);
-    let [function, log] = names(&format!(
+    let [function, counter, log] = names(&format!(
         "select routine_definition from information_schema.routines where concat('fencedlock.', routine_name) = '{procedure}'"
     )).try_into().unwrap();
-    [function, procedure, log]
+    [function, procedure, counter, log]
 }
 
 fn admit_everything(function: &str) -> String {
@@ -35,7 +35,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
     let server = Server::new();
     let backend = server.enforcing().with_poll_period(POLL_PERIOD);
     activate(&backend, 2).await;
-    let [function, procedure, log] = called(&server);
+    let [function, procedure, counter, log] = called(&server);
     let repair = ExamineRequest { repair: true, ..known() };
     for (change, expected, stale_write) in [
         (admit_everything(&function), function.as_str(), OK),
@@ -49,6 +49,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
         ),
         (format!("drop procedure {procedure}"), &procedure, 1305),
         (format!("drop table {log}"), "a table in schema fencedlock", 1146),
+        (format!("drop table {counter}"), "a table in schema fencedlock", NOT_OWNER),
     ] {
         let (changes, mut received) = unbounded_channel();
         let follow = backend.follow_changes(Arc::new(move |_| _ = changes.send(()))).unwrap();
@@ -97,7 +98,7 @@ async fn a_changed_routine_or_log_is_noticed_reported_and_repaired() {
 async fn a_session_can_neither_forge_an_admission_nor_call_the_guard() {
     let server = Server::new();
     activate(&server.enforcing(), 2).await;
-    let [function, procedure, _] = called(&server);
+    let [function, procedure, ..] = called(&server);
     let body = server.sql(&format!(
         "select routine_definition from information_schema.routines where concat('fencedlock.', routine_name) = '{function}'"
     ));
@@ -167,7 +168,7 @@ async fn lock_tables_on_one_table_delays_no_write_to_another() {
     }
 
     // The twin: the triggers of both tables write one log.
-    let [_, procedure, _] = called(&server);
+    let [_, procedure, ..] = called(&server);
     let one_log = server
         .backend(&shared("Enforce", "*"))
         .with_defect("(); end if", &format!("(); call {procedure}(); end if"));

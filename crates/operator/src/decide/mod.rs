@@ -14,6 +14,7 @@ mod observed;
 pub(crate) mod observing;
 pub(crate) mod orphans;
 pub(crate) mod problems;
+pub(crate) mod refusals;
 mod taken;
 mod terms;
 

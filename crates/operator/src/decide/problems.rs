@@ -8,7 +8,7 @@ use fencedlock_rules::{
     coverage::Gaps,
     problems,
     problems::{BOUNDARY_BOUNDS, Checks},
-    recorded_findings,
+    recorded_findings, refusals,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -37,7 +37,9 @@ pub(crate) fn of_boundary(
         return next.problems.clone();
     }
     let seen = observed.evidence.seen();
+    let lockout = refusals::lockout(boundary, &next.refusals, observed.now);
     let checks = Checks {
+        lockout: lockout.as_ref().map(|(problem, _)| problem),
         field_errors: &observed.field_errors,
         is_examined: seen.is_some_and(|seen| seen.examined),
         gaps: facts.gaps.as_ref(),

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use fencedlock_core::api::{
-    FencedLock, LockClass, OwnerGrant, Verdict,
-    conditions::{is_false, lock as on_lock},
+    FencedLock, LockClass, OwnerGrant, Problem, Verdict,
+    conditions::{is_false, lock as on_lock, reason},
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -21,35 +21,40 @@ pub(crate) enum ProblemLabel {
     StoreUnreachable,
     /// The owner's grant is `Blocked` or `Revoked`.
     OwnerBlocked,
+    /// A guard locks an application out.
+    WritesWithoutClaim,
     /// A critical lock has no current verdict of `Enforced` or `RiskAccepted`.
     Unprotected,
 }
 
 impl ProblemLabel {
     /// Most urgent first.
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 6] = [
         Self::ProtectionLost,
         Self::ViolationRepaired,
         Self::StoreUnreachable,
         Self::OwnerBlocked,
+        Self::WritesWithoutClaim,
         Self::Unprotected,
     ];
 }
 
 /// What this process has seen of a lock's protection.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Protection {
     is_critical: bool,
     verdict: Option<Verdict>,
     grant: Option<OwnerGrant>,
     is_unreachable: bool,
+    is_locked_out: bool,
     was_protected: bool,
     violation_ended: Option<Instant>,
 }
 
 impl Protection {
     /// A lock without a history. A malformed one, `None`, counts as critical.
-    pub(crate) fn new(lock: Option<&FencedLock>) -> Self {
+    pub(crate) fn new(lock: Option<&FencedLock>, problems: &[Problem]) -> Self {
         let status = lock.and_then(|lock| lock.status.as_ref());
         let verdict = status.and_then(|status| status.verdict);
         Self {
@@ -57,6 +62,7 @@ impl Protection {
             verdict,
             grant: status.and_then(|status| status.owner.as_ref()).map(|owner| owner.grant),
             is_unreachable: status.is_some_and(|status| is_false(&status.conditions, on_lock::REACHABLE)),
+            is_locked_out: problems.iter().any(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM),
             was_protected: verdict >= Some(Verdict::RiskAccepted),
             violation_ended: None,
         }
@@ -90,6 +96,7 @@ impl Protection {
             ProblemLabel::OwnerBlocked => {
                 matches!(self.grant, Some(OwnerGrant::Blocked | OwnerGrant::Revoked))
             }
+            ProblemLabel::WritesWithoutClaim => self.is_locked_out,
             ProblemLabel::Unprotected => is_unprotected,
         }
     }
@@ -103,7 +110,7 @@ mod tests {
 
     fn with_status(class: &str, status: &Value) -> Protection {
         let lock = json!({"metadata": {}, "spec": {"class": class, "coordinator": {}}, "status": status});
-        Protection::new(Some(&serde_json::from_value(lock).unwrap()))
+        Protection::new(Some(&serde_json::from_value(lock).unwrap()), &[])
     }
 
     fn after(verdicts: &[&str], now: Instant) -> Protection {

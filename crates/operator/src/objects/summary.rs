@@ -68,7 +68,7 @@ impl Summarise for FencedLock {
             grant: status.and_then(|status| status.owner.as_ref()).map(|owner| owner.grant),
             valid_until: additions.status.valid_until.as_ref().map(|time| time.0),
             deletion_policy: additions.status.deletion_policy,
-            protection: Protection::new(lock),
+            protection: Protection::new(lock, &additions.status.problems),
             display: DisplayDigest::new(&additions.status.problems, additions.status.holder_name.as_deref()),
             boundary_filter: listed.fold(0, |bits, name| bits | NameBit::new(name).0),
         }

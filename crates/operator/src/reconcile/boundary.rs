@@ -17,6 +17,7 @@ use fencedlock_rules::{
     evidence::{BoundaryEvidence, Evidence, LockState},
     finding::Finding,
     problems::{BOUNDARY_BOUNDS, bounded},
+    refusals::lockout,
     schema,
 };
 use k8s_openapi::jiff::Timestamp;
@@ -30,6 +31,7 @@ use crate::{
         deferral,
         deferral::Deferral,
         deletion, installation,
+        refusals::NewRefusals,
     },
     error::{Error, run_isolated},
     facts,
@@ -95,9 +97,18 @@ async fn update_status(
     let mut next = shard.jobs.proofs.times(boundary, &extended.additions.status);
 
     let decision = decide::boundary::decide(&observed);
+    let refusals = NewRefusals {
+        boundary,
+        next: &decision.status,
+        count: decision.newly_refused,
+        examination: observed.last.as_deref(),
+        now: observed.now,
+    };
+    let lock_events = decide::refusals::update(&refusals, &mut next);
     next.problems = decide::problems::of_boundary(&observed, &problem_facts, &decision.status, &next);
     next.replication = observed.replication.clone().filter(|known| *known != ReplicationStatus::default());
-    let until_expiry = decision.until.map(wait_until);
+    let lockout_ends = lockout(boundary, &next.refusals, observed.now).map(|(_, until)| until);
+    let until_expiry = decision.until.into_iter().chain(lockout_ends).min().map(wait_until);
     let is_reading = jobs.reads_permissions() || shard.jobs.coverage.is_running(key);
     let may_record = || shard.jobs.proofs.may_record(boundary, &decision.status, observed.now);
     let deferral =
@@ -111,7 +122,12 @@ async fn update_status(
         Some(Deferral::Permissions | Deferral::Enrolment) => return Ok(None),
         Some(Deferral::OtherLocks) => return Ok(Some(TAKEOVER_REPORT_DELAY)),
         Some(Deferral::OtherReplica) => {}
-        None => write(shard, key, extended, decision, next).await?,
+        None => {
+            write(shard, key, extended, decision, next).await?;
+            if let Some(lock) = lock.filter(|_| !lock_events.is_empty()) {
+                shard.writers.events.publish(lock, lock_events);
+            }
+        }
     }
     Ok(until_expiry)
 }

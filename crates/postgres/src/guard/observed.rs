@@ -5,7 +5,7 @@ use fencedlock_core::{
     util::text::shorten,
     with_fields,
 };
-use fencedlock_store::StoreError;
+use fencedlock_store::{StoreError, proof::examination::RefusalDetail};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use tokio_postgres::Row;
 
@@ -44,19 +44,21 @@ pub(crate) async fn last_refused(
     session: &Session,
     template: &GuardTemplate,
     last: Option<guard::RefusedWriter>,
-) -> Result<Option<String>, StoreError> {
+) -> Result<(Option<String>, RefusalDetail), StoreError> {
     let observes = template.mode == GuardMode::Observe;
     let (role, pid, claimed) = match last {
         Some(last) => (last.role, last.pid, Some(last.claimed)),
         None if observes => (0, 0, None),
-        None => return Ok(None),
+        None => return Ok((None, RefusalDetail::Unknown)),
     };
     let sql = template.fill(include_str!("../queries/last_refused.sql"), &[]);
     let row = session.query_one(&sql, &[&role, &pid, &claimed, &observes]).await?;
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
-    let Some(role) = role else { return Ok(None) };
+    let detail = claimed
+        .map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last { has_claim, login: role.clone() });
+    let Some(role) = role else { return Ok((None, detail)) };
     let application = if application.is_empty() { String::new() } else { format!(" ({application})") };
     let claim = match (claim, claimed) {
         (Some(claim), _) => format!("claim {claim}"),
@@ -64,5 +66,5 @@ pub(crate) async fn last_refused(
         (None, _) => "no claim".to_owned(),
     };
     let log = if observes { String::new() } else { format!(" (process {pid} in the database's log)") };
-    Ok(Some(format!("role {role}{application}, {claim}{log}")))
+    Ok((Some(format!("role {role}{application}, {claim}{log}")), detail))
 }

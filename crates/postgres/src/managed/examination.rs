@@ -109,6 +109,15 @@ impl Postgres {
         }
         if !report.answers.iter().all(ProbeResults::are_passed) {
             report.findings.add_notes(event_triggers::hint(session).await);
+            // A probe also fails if the trigger was disabled after it was read. The cause says more than the probe.
+            if let Ok(installed) = guard::read(session.reader(), &template).await
+                && let differences = installed.differences(&template, &self.declaration)
+                && let Some(altered) =
+                    self.describe_alteration(&ExamineRequest::default(), &installed, &differences)
+            {
+                report.findings.add(&Reason::GuardAltered, Some(altered));
+                report.answers = None;
+            }
         }
         let Err(error) = result else { return Ok(report) };
         report.voids_proof = contradicts_proof;

@@ -209,7 +209,7 @@ impl Examiner<'_> {
         examination.refused_takes =
             record.and_then(|record| u64::try_from(record.takes.refused).ok()).unwrap_or_default();
         examination.refused = record.and_then(|record| u64::try_from(record.refused).ok());
-        examination.last_refused =
+        (examination.last_refused, examination.refusal_detail) =
             observed::last_refused(session, template, record.and_then(|record| record.last_refused)).await?;
         if let Some(record) = record {
             let obstacle =

@@ -54,7 +54,7 @@ impl MarkerQuery {
         let value =
             |sequence: &str| format!("pg_sequence_last_value({})", escape_literal(&names.object(sequence)));
         let counters = [
-            ("refused", mode == Some(GuardMode::Observe)),
+            ("refused", mode.is_some()),
             ("refused_takes", record.takes.are_enabled || record.takes.refused > 0),
             ("claim_seen", template.awaits_claim()),
         ];

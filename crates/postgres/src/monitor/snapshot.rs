@@ -131,8 +131,12 @@ impl PolledBoundary {
         let needs_repair = mode.is_none() || installed.lacks_trigger();
         let guard = (&installed.hash, record.oid, &record.nonce, record.is_unlogged, record.keys);
         let would_refuse = if mode == Some(GuardMode::Observe) { record.refused } else { 0 };
+        let refused = if mode == Some(GuardMode::Enforce) { record.refused.unsigned_abs() } else { 0 };
+        let lacked_claim = record.last_refused.is_some_and(|last| !last.claimed);
         let indicators = Indicators {
             would_refuse: would_refuse.unsigned_abs(),
+            refused_with_claim: if lacked_claim { 0 } else { refused },
+            refused_without_claim: if lacked_claim { refused } else { 0 },
             epoch: u64::try_from(record.epoch.max(record.sequence_epoch)).unwrap_or_default(),
             needs_repair,
             needs_examination: false,

@@ -6,6 +6,8 @@ declare
   claims text[] := array[@claims@]; statements text[] := array[@statements@];
   results text[]; is_accepted boolean;
 begin
+  -- A shared table may also have a guard that was installed by another role, and must not count these writes either.
+  perform set_config('fencedlock.probe', 'on', true);
   for n in 1..cardinality(statements) loop
     is_accepted := false;
     begin

@@ -34,6 +34,24 @@ async fn assert_voids(boundary: &dyn Backend, cause: &str) {
 }
 
 #[tokio::test]
+async fn a_trigger_that_is_disabled_during_an_examination_is_an_altered_guard() {
+    let db = Db::new().await;
+    let boundary = db.fenced(1, "a").await;
+    // The examination reads the trigger as enabled, and its first probe waits for this transaction.
+    db.admin.batch_execute(&format!("begin; {DISABLE}")).await.unwrap();
+    let commit = db.admin.batch_execute(
+        "set local statement_timeout = '60s'; do $$ begin while not exists (select from pg_locks where relation = \
+         't'::regclass and not granted) loop perform pg_sleep(0.005); end loop; end $$; commit",
+    );
+    let (report, committed) = tokio::join!(examine(&boundary), commit);
+    committed.unwrap();
+    assert!(
+        report.guard_altered().unwrap().contains("is disabled") && report.answers.is_none(),
+        "{report:#?}"
+    );
+}
+
+#[tokio::test]
 async fn an_activation_repairs_the_guard_or_fails() {
     let empty_guard = format!(
         "create or replace function fencedlock.{}_guard() returns trigger language plpgsql as 'begin \

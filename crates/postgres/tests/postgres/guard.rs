@@ -500,4 +500,11 @@ async fn another_login_of_the_operator_is_an_upgrade() {
     assert_eq!(examined.guard_altered(), None);
     assert_eq!(examined.refused, Some(0), "the new role's probes are not counted");
     assert_eq!(examined.fence.unwrap().epoch.get(), 7);
+
+    // Nor does a guard count the probes of another boundary on its table, whose operator has another login.
+    let first = Db { operator: other.operator.trim_end_matches("_next").to_owned(), ..other };
+    let second = first.named_boundary("second", "writer", first.spec(), GuardMode::Enforce, 1);
+    activate(&second, 7, "a").await;
+    assert!(examine(&second).await.answers.is_some());
+    assert_eq!(examine(&boundary).await.refused, Some(0));
 }

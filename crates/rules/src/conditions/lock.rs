@@ -14,7 +14,7 @@ use k8s_openapi::{
 };
 
 use super::facts::LockFacts;
-use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup};
+use crate::{boundary, fenced::Fencing, lock, lock::BoundaryLookup, recorded::SEE_COMPLIANT};
 
 /// Time that a bad verdict must persist before `rollout: Block` reports the rollout as failed.
 pub const STALL_AFTER: SignedDuration = SignedDuration::from_secs(60);
@@ -34,7 +34,8 @@ pub fn lock(
         facts.judgement.reason,
         &facts.judgement.message,
     ));
-    findings.extend([registered(facts), enforced(facts), fencing.condition()]);
+    let details = [registered(facts), enforced(facts), fencing.condition()];
+    findings.extend(details.map(|condition| without_repetition(condition, facts.judgement)));
     findings.extend([facts.epoch_active.clone(), epoch_monotonic(facts)]);
     findings.push(ConditionDraft::new(
         on_lock::OWNER_UNIQUE,
@@ -48,6 +49,15 @@ pub fn lock(
     let retained: Vec<_> = before.iter().filter(|c| !outdated(c)).cloned().collect();
     findings.extend(stalled);
     (conditions::merge(&retained, findings, facts.generation, now), until)
+}
+
+/// Replaces a message that only repeats the verdict's, which the condition `Compliant` has.
+fn without_repetition(condition: ConditionDraft, verdict: &lock::LockEvaluation) -> ConditionDraft {
+    let is_repeated = condition.status != Truth::True
+        && condition.reason == verdict.reason
+        && (condition.message == verdict.message
+            || matches!(condition.reason, reason::NO_BOUNDARY_REGISTERED | reason::BOUNDARY_MISSING));
+    if is_repeated { ConditionDraft { message: SEE_COMPLIANT.to_owned(), ..condition } } else { condition }
 }
 
 fn ready(facts: &LockFacts<'_>, stalled: Option<&ConditionDraft>) -> ConditionDraft {
@@ -203,10 +213,12 @@ pub fn malformed_lock(
     generation: Option<i64>,
     now: Timestamp,
 ) -> Vec<Condition> {
-    let condition = |type_, status: Truth| ConditionDraft::new(type_, status, reason::MALFORMED, message);
+    let condition =
+        |type_, status: Truth| ConditionDraft::new(type_, status, reason::MALFORMED, SEE_COMPLIANT);
     let findings = vec![
-        condition(on_lock::READY, Truth::False),
-        condition(on_lock::COMPLIANT, Truth::False),
+        // Tools that wait for `Ready` print its message.
+        ConditionDraft::new(on_lock::READY, false, reason::MALFORMED, message),
+        ConditionDraft::new(on_lock::COMPLIANT, false, reason::MALFORMED, message),
         condition(on_lock::BOUNDARY_REGISTERED, Truth::Unknown),
         condition(on_lock::BOUNDARY_ENFORCED, Truth::Unknown),
         condition(on_lock::FENCED, Truth::False),

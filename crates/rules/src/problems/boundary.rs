@@ -34,6 +34,8 @@ pub struct Checks<'a> {
     pub operator: Option<&'a str>,
     /// Whether the boundary's database issues the lock's epochs.
     pub is_keyed: bool,
+    /// The problem of an application that the guard locks out.
+    pub lockout: Option<&'a Problem>,
 }
 
 /// The conditions that record the findings of an earlier examination.
@@ -99,6 +101,8 @@ pub fn of_boundary(
     if let Some(verdict) = verdict.filter(|verdict| !(is_explained && is_vague(&verdict.reason))) {
         add_if_new(&mut problems, verdict);
     }
+    // Added only now, because it explains no verdict.
+    problems.extend(checks.lockout.cloned());
     problems.extend(checks.gaps.iter().flat_map(|gaps| coverage::unmatched(boundary, gaps)));
     for problem in problems.iter_mut().filter(|problem| problem.fix.is_none()) {
         problem.fix = fix_for(boundary, &problem.reason);

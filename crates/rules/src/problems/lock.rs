@@ -29,7 +29,11 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
     if status.observed_generation != lock.metadata.generation {
         problems.push(Problem::new(reason::PENDING, "the verdict is for an earlier generation of the spec"));
     }
-    if verdict != Verdict::NotRequired {
+    if verdict == Verdict::NotRequired {
+        // The lock needs no guard, but one that it has can still lock an application out.
+        problems
+            .extend(inherited.into_iter().filter(|problem| problem.reason == reason::WRITES_WITHOUT_CLAIM));
+    } else {
         problems.extend(registration(lock, status));
         problems.extend(inherited);
     }
@@ -114,6 +118,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
         | reason::LIMIT_NOT_ACCEPTED
         | reason::PROOF_PENDING => known
             .iter()
+            .filter(|problem| problem.reason != reason::WRITES_WITHOUT_CLAIM)
             .any(|problem| problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning),
         reason::NO_BOUNDARY_REGISTERED => has(reason::BOUNDARY_NOT_LISTED),
         reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),

@@ -30,6 +30,8 @@ pub struct Examination {
     pub refused: Option<u64>,
     /// A description of the last write counted in `refused`.
     pub last_refused: Option<String>,
+    /// What the guard records about the causes of `refused`.
+    pub refusal_detail: RefusalDetail,
     /// The number of refused attempts by owners to take the fence since the last successful one.
     pub refused_takes: u64,
     /// The guards of other boundaries in the same store.
@@ -55,6 +57,17 @@ pub struct Examination {
     pub last_claim_at: Option<Timestamp>,
     /// The logins that are exempt as members of a role. `None` if they were not read.
     pub exempt_logins: Option<Vec<String>>,
+}
+
+/// How a guard tells a former owner's refused writes from those without a claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum RefusalDetail {
+    #[default]
+    Unknown,
+    /// It records the last write. The login is `None` if it no longer exists.
+    Last { has_claim: bool, login: Option<String> },
+    /// It has refused this many writes without a claim.
+    Unclaimed(u64),
 }
 
 /// The guard of another boundary.
@@ -130,6 +143,7 @@ impl Examination {
             fence: None,
             refused: None,
             last_refused: None,
+            refusal_detail: RefusalDetail::Unknown,
             refused_takes: 0,
             others: Vec::new(),
             observed_writers: Vec::new(),

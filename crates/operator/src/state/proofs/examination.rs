@@ -6,7 +6,7 @@ use fencedlock_core::{
     api,
     api::{LimitName, Problem, ShortDuration},
 };
-use fencedlock_rules::{SetupFault, claims, claims::Claims, finding::Finding};
+use fencedlock_rules::{SetupFault, claims, claims::Claims, counts_reset::CountsReset, finding::Finding};
 use fencedlock_store::{
     Backend, Examination, ExamineError, ExamineRequest, StoreError, Urgency, proof::OtherGuard,
 };
@@ -75,6 +75,7 @@ impl Runner {
         ExaminationJob { backend, request, expect_claims_every, timeout, gate, is_current, .. }: ExaminationJob,
         urgency: Urgency,
         dequeue: CancellationToken,
+        reset: Option<CountsReset>,
         date: Timestamp,
     ) -> Result<Option<Examined>, JobFailure> {
         let Some(report) = dequeue.run_until_cancelled(backend.examine(&request, urgency)).await else {
@@ -104,7 +105,7 @@ impl Runner {
         let check_claims_after =
             expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
         let others = std::mem::take(&mut report.others);
-        let observed = observed_writes::summarize(&report, date);
+        let observed = observed_writes::summarize(&report, reset, date);
         report.observed_writers = Vec::new();
         Ok(Some(Examined {
             started,

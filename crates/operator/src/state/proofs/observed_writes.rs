@@ -7,6 +7,7 @@ use fencedlock_core::{
     util::text::{shorten, truncate_to_seconds},
     with_fields,
 };
+use fencedlock_rules::counts_reset::CountsReset;
 use fencedlock_store::Examination;
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
@@ -14,7 +15,11 @@ const MAX_WRITERS: usize = 16;
 const MAX_NAME: usize = 128;
 
 /// The counts of an examination that started at `started`, within the size limits of a status.
-pub(super) fn summarize(report: &Examination, started: Timestamp) -> Option<Observed> {
+pub(super) fn summarize(
+    report: &Examination,
+    reset: Option<CountsReset>,
+    started: Timestamp,
+) -> Option<Observed> {
     let mut writers: Vec<_> = report.observed_writers.iter().collect();
     writers.sort_by_key(|writer| (Reverse(writer.count), &writer.role, &writer.target));
     let bounded = |writer: &ObservedWriter| {
@@ -25,13 +30,18 @@ pub(super) fn summarize(report: &Examination, started: Timestamp) -> Option<Obse
             last_at: writer.last_at.as_ref().map(|at| Time(truncate_to_seconds(at.0))),
         })
     };
-    let would_refuse = report.refused;
+    let since_reset = |writer| match reset {
+        Some(reset) => reset.writer_since(writer),
+        None => Some(writer),
+    };
+    let would_refuse = report.refused.map(|total| reset.map_or(total, |reset| reset.total_since(total)));
+    let last = report.last_refused.as_deref().filter(|_| reset.is_none() || would_refuse != Some(0));
     let observed = Observed {
         would_refuse,
-        last: report.last_refused.as_deref().map(|last| shorten(last, MAX_MESSAGE)),
+        last: last.map(|last| shorten(last, MAX_MESSAGE)),
         counted_at: (would_refuse.is_some() || !writers.is_empty())
             .then(|| Time(truncate_to_seconds(started))),
-        writers: writers.into_iter().take(MAX_WRITERS).map(bounded).collect(),
+        writers: writers.into_iter().map(bounded).filter_map(since_reset).take(MAX_WRITERS).collect(),
     };
     (observed.counted_at.is_some() || observed.last.is_some()).then_some(observed)
 }

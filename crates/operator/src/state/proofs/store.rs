@@ -16,7 +16,7 @@ use fencedlock_core::{
     util::text::truncate_to_seconds,
     with_fields,
 };
-use fencedlock_rules::evidence::BoundaryEvidence;
+use fencedlock_rules::{counts_reset::CountsReset, evidence::BoundaryEvidence};
 use fencedlock_store::{Backends, Examination, Owner, Urgency, proof, proof::OtherGuard};
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use parking_lot::Mutex;
@@ -162,7 +162,10 @@ impl Proofs {
             let (urgency, dequeue, timeout) =
                 (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
-            run.start(Arc::clone(&self.runner).examine(job, urgency, dequeue, date), wake);
+            run.start(
+                Arc::clone(&self.runner).examine(job, urgency, dequeue, CountsReset::of(boundary), date),
+                wake,
+            );
             timeout
         })
     }
@@ -353,6 +356,8 @@ impl Proofs {
                 .map_or_else(|| recorded.unlisted_writers.clone(), |last| unlisted_writers(&last))
                 .filter(|_| boundary.spec.observes()),
             replication: recorded.replication.clone(),
+            refusals: recorded.refusals.clone(),
+            unclaimed_counter: recorded.unclaimed_counter,
             problems: recorded.problems.clone(),
         })
     }

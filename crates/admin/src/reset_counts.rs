@@ -1,0 +1,53 @@
+//! Has the operator leave the writes that were counted so far out of `status.observed`, and waits for the result.
+
+use std::time::Duration;
+
+use fencedlock_client::apiserver::error_message;
+use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_rules::{
+    counts_reset::{COUNTS_RESET_ANNOTATION, CountsReset},
+    drill::ExaminationResult,
+};
+use kube::{
+    ResourceExt,
+    api::{Patch, PatchParams},
+};
+use serde_json::json;
+
+use super::{error::Result, examinations::examine_one, lock::LockHandle};
+
+/// Lists the lock's boundaries that count writes in mode Observe.
+pub async fn find(handle: &LockHandle) -> Result<Vec<WriteBoundary>> {
+    handle.get().await?;
+    let counts = |boundary: &WriteBoundary| boundary.spec.observes() && boundary.spec.sql_tables().is_some();
+    Ok(handle.list_boundaries().await?.into_iter().filter(counts).collect())
+}
+
+/// Resets the counts of one boundary. Returns the number of writes that were discarded.
+pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> {
+    let name = boundary.name_any();
+    // The status may lack the writes of the last minute.
+    let counted = examined(handle, boundary).await?;
+    let failed = |cause: String| handle.error(format!("write boundary {name:?}: {cause}"));
+    let reset = CountsReset::after_drill(&counted)
+        .ok_or_else(|| failed(format!("its counts could not be read. {}", handle.follow_up_hint())))?;
+    let patch =
+        Patch::Merge(json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}));
+    let patched = handle.boundaries().patch(&name, &PatchParams::default(), &patch).await;
+    let patched = patched.map_err(|error| failed(error_message(&error)))?;
+    // A status has whole seconds, and a lower count replaces only one from an earlier second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    examined(handle, patched).await?;
+    Ok(counted.status.and_then(|status| status.observed?.would_refuse).unwrap_or_default())
+}
+
+/// Returns the boundary after a new examination.
+async fn examined(handle: &LockHandle, boundary: WriteBoundary) -> Result<WriteBoundary> {
+    let result = examine_one(handle, boundary.name_any(), Some(boundary)).await;
+    let cause = match (result.answer, result.found) {
+        (ExaminationResult::None(cause), _) => cause,
+        (_, Some(boundary)) => return Ok(boundary),
+        (_, None) => "it was deleted".to_owned(),
+    };
+    Err(handle.error(format!("write boundary {:?}: {cause}", result.name)))
+}
