@@ -37,6 +37,7 @@ mod recover;
 mod reference;
 #[cfg(feature = "operator")]
 mod reset_counts;
+#[cfg(feature = "operator")]
 mod revoke;
 #[cfg(feature = "operator")]
 mod run;
