@@ -36,6 +36,8 @@ mod recover;
 #[cfg(feature = "operator")]
 mod reference;
 #[cfg(feature = "operator")]
+mod reset_counts;
+#[cfg(feature = "operator")]
 mod revoke;
 #[cfg(feature = "operator")]
 mod run;

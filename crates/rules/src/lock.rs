@@ -251,7 +251,7 @@ fn unenforced(facts: &LockVerdictInput<'_>) -> Option<VerdictRow> {
             .unwrap_or_default();
         let message = "no write boundary is registered, so a former owner can still corrupt data: create a \
                        WriteBoundary for each place where this lock's writes land, and list it in \
-                       spec.writeBoundaries";
+                       spec.writeBoundaries. fencedlock init generates both";
         return row(reason::NO_BOUNDARY_REGISTERED, format!("{message}{unlisted}"));
     }
     if let Some(message) = missing_boundary_message(facts.boundaries) {
