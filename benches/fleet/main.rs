@@ -1,6 +1,6 @@
 //! Benchmarks the operator with 1,000 enforcing PostgreSQL boundaries on one server: their cost at rest, 200
 //! simultaneous takeovers, and takeovers while another server hangs. Then measures the start and
-//! restart with 100 MySQL boundaries. Run by `make bench`; the argument `postgres` or `mysql` selects one part.
+//! restart with 100 MySQL boundaries. Run by `make bench`; arguments select some of the [`PARTS`].
 //!
 //! These variables change the defaults, and a part that runs with any of them saves no results:
 //! `FENCEDLOCK_BENCH_BOUNDARIES`, `FENCEDLOCK_BENCH_DATABASES` (for MySQL, schemas) and `FENCEDLOCK_BENCH_SECONDS` (the
@@ -18,7 +18,9 @@
 
 mod fleet;
 mod mysql;
+mod rest;
 mod server;
+mod shared_server;
 
 use std::time::{Duration, Instant};
 
@@ -41,6 +43,7 @@ use kube::{
 };
 use server::ServerProcesses;
 
+const PARTS: [&str; 6] = ["postgres", "mysql", "connections-postgres", "connections-mysql", "repair", "rest"];
 /// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
 const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];
 const SIMULTANEOUS: usize = 200;
@@ -54,11 +57,21 @@ const TAKEOVERS: usize = 60;
 async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let parts: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    assert!(
-        parts.iter().all(|part| part == "postgres" || part == "mysql"),
-        "the parts are postgres and mysql"
-    );
+    assert!(parts.iter().all(|part| PARTS.contains(&part.as_str())), "the parts are {PARTS:?}");
     let is_selected = |part: &str| parts.is_empty() || parts.iter().any(|selected| selected == part);
+    if is_selected("connections-postgres") {
+        shared_server::postgres_connections().await;
+    }
+    if is_selected("connections-mysql") {
+        shared_server::mysql_connections().await;
+    }
+    if is_selected("repair") {
+        shared_server::repair().await;
+    }
+    // It repeats a measurement of the part `postgres`, so it runs only by name.
+    if parts.iter().any(|part| part == "rest") {
+        rest::run().await;
+    }
     if is_selected("postgres") {
         postgres().await;
     }

@@ -110,7 +110,7 @@ async fn declare(client: &Client, server: &Server, count: usize, schemas: usize)
 }
 
 /// The most connections that the server has had since the last call, apart from the benchmark's own.
-async fn peak_connections(admin: &mut Session) -> f64 {
+pub async fn peak_connections(admin: &mut Session) -> f64 {
     let schema = if is_mariadb() { "information_schema" } else { "performance_schema" };
     let sql = format!(
         "select variable_value from {schema}.global_status where variable_name = 'Max_used_connections'"
