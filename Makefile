@@ -297,7 +297,7 @@ bench: tools ## run all benchmarks, starting with 10,000 locks on a real API ser
 	$(MAKE) bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
 
 .PHONY: bench-fleet
-bench-fleet: tools ## measure 1,000 PostgreSQL and 100 MySQL boundaries, or FLEET=postgres or mysql; writes benches/results/latest.json
+bench-fleet: tools ## measure 1,000 PostgreSQL and 100 MySQL boundaries, or the parts in FLEET (benches/README.md); writes benches/results/latest.json
 	@hack/deps.sh bench-postgres bench-mysql
 	$(BENCH) fleet -- $(FLEET)
 

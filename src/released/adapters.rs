@@ -148,7 +148,9 @@ impl internal::Backends for ForeignBackends {
         &self,
         boundary: &WriteBoundary,
     ) -> Option<BoxFuture<'static, Result<Counts, StoreError>>> {
-        fencedlock_postgres::ledger::read::count(self.0.ledger(boundary)?, boundary)
+        // The released trait gives only the settings, so this read cannot join the budget of the other operations.
+        let schedulers = internal::scheduler::Schedulers::default();
+        fencedlock_postgres::ledger::read::count(self.0.ledger(boundary)?, boundary, &schedulers)
     }
 
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {

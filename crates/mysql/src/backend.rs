@@ -6,15 +6,18 @@ use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, WriteBoundary, kind
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency, access::LoginCache, blocked,
-    limiter::ConnectionLimiter, sql_rules::POLL_PERIOD,
+    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
+    access::LoginCache,
+    blocked,
+    scheduler::{Schedulers, Work},
+    sql_rules::{self, MAX_ACTIVATION_WAIT, POLL_PERIOD},
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
     audit::coverage::{self, Inventories},
-    connection::{error::Result, server::Server, session::Session},
+    connection::{error::Result, server::Server, session::Session, shared_server::SharedServer},
     examine::examine,
     guard::{
         activate, blockers,
@@ -27,10 +30,6 @@ use super::{
     monitor::poll::Poller,
     shared_state::SharedState,
 };
-
-/// How long an activation waits for its turn. After a longer wait, the operator's timeout could cancel every attempt
-/// before it terminates a stalled owner.
-const MAX_ACTIVATION_WAIT: Duration = Duration::from_secs(4);
 
 /// Whether a boundary's status has a proof of a guard without the snapshot check. It must not count, even while the
 /// server cannot be examined.
@@ -72,15 +71,16 @@ impl MySql {
     /// Creates the backend. `None` if the boundary has no namespace, name or `spec.mysql`.
     pub fn new(access: ConnectionSource, boundary: &WriteBoundary) -> Option<Self> {
         let WriteBoundary { metadata, spec, .. } = boundary;
+        let access = Connector::from(access).with_spec(spec.connection.as_ref());
         let context = Context {
-            access: Connector::from(access).with_spec(spec.connection.as_ref()),
+            server: SharedServer::new(&access, metadata.namespace.as_ref()?, &Schedulers::default()),
+            access,
             template: declared_guard(boundary)?,
             spec: spec.mysql.clone()?,
             additions: BoundarySpecAdditions::default(),
             uid: metadata.uid.clone().unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
             shared: context::BoundaryState::default(),
-            server: Arc::default(),
         };
         Some(Self {
             context,
@@ -127,7 +127,7 @@ impl MySql {
         self
     }
 
-    /// Shares the queues and polls of another backend, as in an operator. For tests.
+    /// Shares the budget and the polls of another backend, as in an operator. For tests.
     #[doc(hidden)]
     #[must_use]
     pub fn with_server_of(mut self, other: &Self) -> Self {
@@ -138,9 +138,12 @@ impl MySql {
     }
 
     #[must_use]
-    pub(crate) fn with_shared_state(mut self, shared: &SharedState) -> Self {
+    pub(crate) fn with_shared_state(mut self, shared: &SharedState, schedulers: &Schedulers) -> Self {
+        let Context { access, template, .. } = &self.context;
+        let namespace = template.boundary.split('/').next().unwrap_or_default();
+        self.context.server =
+            shared.operations.servers.get(access, || SharedServer::new(access, namespace, schedulers));
         self.context.shared = shared.operations.clone();
-        self.context.server = shared.operations.servers.get(&self.context.access, Arc::default);
         self.poller = shared.pollers.get(&self.context.access, Arc::default);
         self.inventories = shared.inventories.get(&self.context.access, Arc::default);
         self
@@ -156,38 +159,38 @@ impl MySql {
 
     async fn read_fence(&self) -> Result<Observation> {
         let template = &self.context.template;
-        let _turn = self.context.server.grants.enter(async {}).await;
+        let _turn = self.context.server.tenant.enter(Work::Takeover).await;
         let row = GuardRow::read(&mut self.context.connect().await?, template).await?;
         Ok(Observation { trusted: row.is_some(), fence: row.and_then(|row| row.fence(template)) })
     }
 
     async fn open_guard(&self) -> Result<()> {
-        let _turn = self.context.server.grants.enter(async {}).await;
+        let _turn = self.context.server.tenant.enter(Work::Takeover).await;
         opening::open(&self.context, &mut self.context.connect().await?).await
     }
 
     async fn has_closed_guard(&self) -> Result<bool> {
-        let _turn = self.context.server.grants.enter(async {}).await;
+        let _turn = self.context.server.tenant.enter(Work::Takeover).await;
         opening::is_closed(&mut self.context.connect().await?, &self.context.template).await
     }
 
     async fn run_activation(&self, owner: &Owner) -> Result<Activation> {
         let context = &self.context;
         let deadline = Instant::now() + MAX_ACTIVATION_WAIT;
-        let mut is_slow =
+        let is_blocked =
             blocked::is_blocked(&context.shared.blocked, context.template.id.clone(), owner.epoch);
-        let mut queue = if is_slow { &context.server.blocked_grants } else { &context.server.grants };
+        let mut work = if is_blocked { Work::BlockedTakeover } else { Work::Takeover };
         let (_turn, mut session) = loop {
-            let Ok(turn) = timeout_at(deadline, queue.enter(async {})).await else {
-                let blocked =
-                    Activation::Blocked("the takeovers of other boundaries on this server".to_owned());
-                return context.server.outage.lock().clone().map_or(Ok(blocked), |error| Err(error.into()));
+            let Ok(turn) = timeout_at(deadline, context.server.tenant.enter(work)).await else {
+                let outage = context.server.outage.lock().clone();
+                return outage.map_or_else(|| Ok(sql_rules::blocked_by_queue()), |error| Err(error.into()));
             };
             let mut session = context.connect().await?;
             Server::read(&mut session).await?;
-            let slow_queue = if is_slow { None } else { self.slow_queue(&mut session, owner).await? };
-            match slow_queue {
-                Some(slow_queue) => (queue, is_slow) = (slow_queue, true),
+            let slow_work =
+                if work == Work::Takeover { self.slow_work(&mut session, owner).await? } else { None };
+            match slow_work {
+                Some(slow_work) => work = slow_work,
                 None => break (turn, session),
             }
         };
@@ -206,12 +209,12 @@ impl MySql {
         Ok(outcome)
     }
 
-    /// The queue for an activation that would hold up the takeovers of other locks, because it has to install the
+    /// The kind of an activation that would hold up the takeovers of other locks, because it has to install the
     /// guard or to wait for a former owner's transaction.
-    async fn slow_queue(&self, session: &mut Session, owner: &Owner) -> Result<Option<&ConnectionLimiter>> {
-        let Context { template, server, shared, .. } = &self.context;
+    async fn slow_work(&self, session: &mut Session, owner: &Owner) -> Result<Option<Work>> {
+        let Context { template, shared, .. } = &self.context;
         let Some(row) = GuardRow::read(session, template).await? else {
-            return Ok(Some(&server.installations));
+            return Ok(Some(Work::Installation));
         };
         let fence = format!("{SCHEMA}.fences where guard = {}", template.key());
         if row.epoch >= owner.epoch.get() || session.locks_promptly(&fence).await? {
@@ -219,10 +222,10 @@ impl MySql {
         }
         // `patience` counts from now, however long the queue is.
         blocked::start(&shared.blocked, template.id.clone(), owner.epoch);
-        Ok(Some(&server.blocked_grants))
+        Ok(Some(Work::BlockedTakeover))
     }
 
-    /// Waits for an examination's turn. It changes to the queue of critical ones as soon as a check gives a reason.
+    /// Waits for an examination's turn. It gets the priority of a repair as soon as a check gives a reason.
     async fn queue_examination<'a>(
         &'a self,
         request: &'a ExamineRequest,
@@ -230,23 +233,28 @@ impl MySql {
     ) -> QueuedExamination<'a> {
         let Context { server, template, .. } = &self.context;
         let (requested, tracker) = (Instant::now(), server.trackers.get(&template.id));
+        let work = Work::examination(request, urgency);
         let critical = async {
-            tracker.as_ref()?.until_critical(request.moved_by.floor()).await;
-            Some(server.critical_examinations.enter(async {}).await)
+            tracker.as_ref().filter(|_| work != Work::Repair)?.until_critical(request.moved_by.floor()).await;
+            Some(server.tenant.enter(Work::Repair).await)
         };
-        let turns = tokio::select! {
+        let turn = tokio::select! {
             biased;
-            turns = server.enter_examinations(urgency) => Vec::from(turns),
-            Some(turn) = critical => vec![turn],
+            turn = server.tenant.enter(work) => turn,
+            Some(turn) = critical => turn,
         };
-        Box::pin(async move {
-            let _turns = turns;
+        turn.during(async move {
             if let Some(tracker) = tracker {
                 tracker.begin_examination();
             }
             examine(&self.context, self.has_database_epochs, request, requested).await
         })
     }
+}
+
+/// Makes a backend share only the budgets of connections with others, as one of another namespace does. For tests.
+pub fn with_schedulers(backend: MySql, schedulers: &Schedulers) -> MySql {
+    backend.with_shared_state(&SharedState::default(), schedulers)
 }
 
 impl Backend for MySql {
@@ -291,13 +299,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn boundaries_share_their_queues_only_with_the_same_credential() {
+    fn boundaries_share_their_reads_only_with_the_same_credential() {
         let boundary = json!({"metadata": {"name": "stock", "namespace": "default"},
             "spec": {"lockRef": {"name": "stock"}, "type": "MySQL", "mysql": {"writerUsers": ["stock"]}}});
         let (boundary, shared) = (serde_json::from_value(boundary).unwrap(), SharedState::default());
         let [first, same, other] = ["mysql://a@db", "mysql://a@db", "mysql://b@db"].map(|url| {
             let access = ConnectionSource::Given { url: url.to_owned(), authorities: None };
-            MySql::new(access, &boundary).unwrap().with_shared_state(&shared).context.server
+            MySql::new(access, &boundary)
+                .unwrap()
+                .with_shared_state(&shared, &Schedulers::default())
+                .context
+                .server
         });
         assert!(Arc::ptr_eq(&first, &same) && !Arc::ptr_eq(&first, &other));
     }

@@ -30,7 +30,11 @@ impl MySqlStore {
         let field = "spec.mysql.connection.secretKeyRef";
         let access =
             ConnectionSource::from_secret(&context.client, &boundary.namespace()?, connection, field);
-        Some(MySql::new(access, boundary)?.with_logins(&context.logins).with_shared_state(&self.shared))
+        Some(
+            MySql::new(access, boundary)?
+                .with_logins(&context.logins)
+                .with_shared_state(&self.shared, &context.schedulers),
+        )
     }
 }
 

@@ -31,6 +31,6 @@ mod proof;
 mod shared_state;
 pub mod worker;
 
-pub use backend::{MySql, has_outdated_proof};
+pub use backend::{MySql, has_outdated_proof, with_schedulers};
 pub use factory::MySqlStore;
 pub use shared_state::SharedState;

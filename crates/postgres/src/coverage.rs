@@ -1,16 +1,11 @@
 //! Reads which tables the writer roles of a boundary may write.
 
-use std::time::Duration;
-
 use fencedlock_rules::coverage::{GuardId, Permissions, Target, Writable};
-use fencedlock_store::{ExamineError, StoreError};
+use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::Instant;
 use tokio_postgres::Row;
 
 use super::{connection::session::Session, database::Database, monitor::writable};
-
-/// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
-const BATCH_TIME: Duration = Duration::from_secs(2);
 
 /// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
 /// the time of the request.
@@ -20,10 +15,9 @@ pub(crate) async fn read(
     (namespace, store_id): (&str, &str),
     roles: &[String],
 ) -> Result<Permissions, StoreError> {
-    drop(tokio::time::timeout_at(requested + BATCH_TIME, database.pass_examinations()).await);
-    let _turn = database.permission_reads.enter(async {}).await;
+    database.pool.tenant.pass_examinations().await;
     let read = || async {
-        let (_, session) = database.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let (session, _turn) = database.session(Work::Read, requested).await?;
         let permissions = query(database, &session, namespace, store_id, roles).await?;
         database.pool.release(session);
         Ok(permissions)

@@ -1,16 +1,16 @@
-//! What the boundaries with the same connection settings share: connections, queues, and the reads that concern
+//! What the boundaries with the same connection settings share: connections, and the reads that concern
 //! the whole database (docs/design.md, Many boundaries in one database).
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use fencedlock_rules::coverage::Permissions;
 use fencedlock_store::{
-    ChangeCallback, Connector, ExamineError, PollCallback, StoreError, Urgency,
+    ChangeCallback, Connector, ExamineError, ExamineRequest, PollCallback, StoreError, Urgency,
     access::PerConnector,
-    limiter::{ConnectionLimiter, Turn},
     proof::{OtherGuard, ProbeResults, ProbeResultsExt},
     recent::RecentReads,
-    sql_rules::POLL_PERIOD,
+    scheduler::{Schedulers, Turn, Work},
+    sql_rules::{MAX_ACTIVATION_WAIT, POLL_PERIOD},
 };
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -18,25 +18,16 @@ use tokio::time::Instant;
 
 use super::{
     audit::bypass::DatabaseFacts,
-    connection::{
-        pool::{Pool, Primary},
-        session::Session,
-    },
+    connection::{pool::Pool, session::Session},
     guard::{installed::Declaration, other_guards::GuardList},
     monitor::{poll::Poller, snapshot::PolledBoundary},
 };
 
-/// A routine examination starts once no grant has used the database for this time…
-const QUIET_TIME: Duration = Duration::from_millis(100);
-/// …or once it has waited this long, so that constant takeovers let no proof expire.
-const MAX_DEFERRAL: Duration = Duration::from_secs(5);
 /// The longest time between a fence read and the activation of the same takeover, on a busy API server.
 const MAX_TAKEOVER_TIME: Duration = Duration::from_secs(15);
 /// How long the results of a canary, and the permissions of writer roles, are shared. It is the period of the checks,
 /// within which a change goes unnoticed anyway.
 const MAX_RESULT_AGE: Duration = POLL_PERIOD;
-/// How long an activation waits for its turn to install. After a longer wait, its timeout could cancel the installation.
-const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(4);
 
 /// The databases of one operator.
 pub type Databases = Arc<PerConnector<Database>>;
@@ -46,19 +37,10 @@ type Reads<K, T> = RecentReads<(Arc<str>, K), T>;
 
 /// A database, as reached with one namespace's credential.
 pub struct Database {
-    pub access: Connector,
     pub(super) pool: Pool,
     pub(super) poller: Poller,
-    grants: ConnectionLimiter,
-    blocked_grants: ConnectionLimiter,
-    activation_installs: ConnectionLimiter,
-    examinations: ConnectionLimiter,
-    urgent_examinations: ConnectionLimiter,
-    /// The installations by examinations, which would otherwise time out while they wait for each other on the server.
-    pub(super) examination_installs: ConnectionLimiter,
-    pub(super) permission_reads: ConnectionLimiter,
-    /// When a fence read or an activation was last requested.
-    last_grant: Mutex<Option<Instant>>,
+    /// Held by an examination that installs a guard. Otherwise they would time out while they wait for each other on the server.
+    pub(super) installing: tokio::sync::Mutex<()>,
     /// When each boundary's recent fence read was requested.
     fence_reads: Mutex<HashMap<Declaration, Instant>>,
     facts: Reads<(), Result<Arc<DatabaseFacts>, StoreError>>,
@@ -71,22 +53,11 @@ pub struct Database {
 }
 
 impl Database {
-    pub fn new(access: Connector) -> Arc<Self> {
-        // The limits keep a slow server, on which every operation counts as blocked, from running out of connections.
-        let examinations = || ConnectionLimiter::new(1, Duration::from_millis(500), 3);
-        let one_at_a_time = || ConnectionLimiter::new(1, Duration::from_secs(3), 2);
+    pub fn new(access: Connector, namespace: &str, schedulers: &Schedulers) -> Arc<Self> {
         Arc::new(Self {
-            access,
-            pool: Pool::default(),
+            pool: Pool::new(access, namespace, schedulers),
             poller: Poller::default(),
-            grants: ConnectionLimiter::new(4, Duration::from_millis(150), 12),
-            blocked_grants: ConnectionLimiter::new(12, Duration::ZERO, 12),
-            activation_installs: one_at_a_time(),
-            examinations: examinations(),
-            urgent_examinations: examinations(),
-            examination_installs: one_at_a_time(),
-            permission_reads: one_at_a_time(),
-            last_grant: Mutex::default(),
+            installing: tokio::sync::Mutex::default(),
             fence_reads: Mutex::default(),
             facts: RecentReads::default(),
             guard_list: GuardList::default(),
@@ -94,6 +65,17 @@ impl Database {
             canaries: RecentReads::new(MAX_RESULT_AGE),
             permissions: RecentReads::new(MAX_RESULT_AGE),
         })
+    }
+
+    pub(super) const fn access(&self) -> &Connector {
+        &self.pool.tenant.access
+    }
+
+    /// Waits for a turn, and returns a session on the server that the address has led to at or after `since`.
+    pub(super) async fn session(&self, work: Work, since: Instant) -> Result<(Session, Turn), StoreError> {
+        let turn = self.pool.tenant.enter(work).await;
+        let (_, session) = self.pool.connect(since).await.map_err(ExamineError::into_inner)?;
+        Ok((session, turn))
     }
 
     /// Returns a session for reading a boundary's fence.
@@ -104,85 +86,45 @@ impl Database {
             fence_reads.retain(|_, requested| requested.elapsed() < MAX_TAKEOVER_TIME);
             fence_reads.insert(boundary.clone(), now);
         }
-        self.for_grant(now).await
+        self.session(Work::Takeover, now).await
     }
 
     /// Returns a session for an activation. The first one after a fence read may rely on any recent connection that was
     /// opened since.
     pub(super) async fn for_activation(&self, boundary: &Declaration) -> Result<(Session, Turn), StoreError> {
         let fence_read = self.fence_reads.lock().remove(boundary);
-        let (session, turn) = self.for_grant(fence_read.unwrap_or_else(Instant::now)).await?;
+        let (session, turn) = self.session(Work::Takeover, fence_read.unwrap_or_else(Instant::now)).await?;
         session.count_guard(boundary);
         Ok((session, turn))
     }
 
-    /// Returns a session for an activation that was blocked before, and would only hold up the queue.
-    pub(super) async fn for_blocked_activation(&self) -> Result<(Session, Turn), StoreError> {
+    /// Returns a session for an activation that would hold up other takeovers, or `None` if its turn has not come in time.
+    pub(super) async fn for_slow_activation(
+        &self,
+        work: Work,
+    ) -> Result<Option<(Session, Turn)>, StoreError> {
         let requested = Instant::now();
-        let turn = self.blocked_grants.enter(async {}).await;
-        let (_, session) = self.connect(requested).await.map_err(ExamineError::into_inner)?;
-        Ok((session, turn))
-    }
-
-    /// Returns a session for an activation that has to install the guard. The server runs one installation at a
-    /// time, so the others wait here, where they need no connection and delay no takeover.
-    pub(super) async fn for_installation(&self) -> Result<(Session, Turn), StoreError> {
-        let requested = Instant::now();
-        let turn =
-            tokio::time::timeout(MAX_INSTALLATION_WAIT, self.activation_installs.enter(async {})).await;
-        let turn = turn.map_err(|_| {
-            StoreError::refused("the guards of other boundaries in this database are installed first")
-        })?;
-        let (_, session) = self.connect(requested).await.map_err(ExamineError::into_inner)?;
+        let Ok(turn) = tokio::time::timeout(MAX_ACTIVATION_WAIT, self.pool.tenant.enter(work)).await else {
+            return Ok(None);
+        };
+        let (_, session) = self.pool.connect(requested).await.map_err(ExamineError::into_inner)?;
         // Each installation is that of another guard.
         session.count_guard(requested);
-        Ok((session, turn))
-    }
-
-    async fn for_grant(&self, since: Instant) -> Result<(Session, Turn), StoreError> {
-        *self.last_grant.lock() = Some(Instant::now());
-        let connect = async {
-            // Connect before queueing, so that all waiting grants share one new connection or its failure.
-            self.pool.primary(&self.access, since).await?;
-            let turn = self.grants.enter(async {}).await;
-            Ok((self.connect(since).await?.1, turn))
-        };
-        connect.await.map_err(ExamineError::into_inner)
-    }
-
-    /// Returns a session on the server that the address has led to at or after `since`.
-    pub async fn connect(&self, since: Instant) -> Result<(Arc<Primary>, Session), ExamineError> {
-        let primary = self.pool.primary(&self.access, since).await?;
-        let session = self.pool.session(&primary).await?;
-        Ok((primary, session))
+        Ok(Some((session, turn)))
     }
 
     /// Waits for an examination's turn, and returns it unstarted. `examine` gets the time of the request.
     pub(super) async fn queue_examination<'a, T, F>(
         &self,
-        urgency: Urgency,
+        (request, urgency): (&ExamineRequest, Urgency),
         examine: impl FnOnce(Instant) -> F + Send + 'a,
     ) -> BoxFuture<'a, T>
     where
         F: Future<Output = T> + Send,
     {
         let requested = Instant::now();
-        let grants_first = async {
-            let is_busy = || self.last_grant.lock().is_some_and(|last| last.elapsed() < QUIET_TIME);
-            while is_busy() && requested.elapsed() < MAX_DEFERRAL {
-                tokio::time::sleep(QUIET_TIME / 4).await;
-            }
-        };
-        let turn = match urgency {
-            Urgency::Routine => self.examinations.enter(grants_first).await,
-            Urgency::Urgent => self.urgent_examinations.enter(async {}).await,
-        };
+        let turn = self.pool.tenant.enter(Work::examination(request, urgency)).await;
         turn.during(async move { examine(requested).await })
-    }
-
-    /// Waits until the examinations that are queued now have had their turn.
-    pub(super) async fn pass_examinations(&self) {
-        tokio::join!(self.examinations.pass(), self.urgent_examinations.pass());
     }
 
     /// The part of the bypass audit that is the same for every boundary.
@@ -234,10 +176,6 @@ impl Database {
     ) -> BoxFuture<'static, ()> {
         let member = self.poller.add(subject, on_change, on_poll);
         let database = Arc::clone(self);
-        async move {
-            let Self { poller, pool, access, urgent_examinations, .. } = &*database;
-            poller.run(member, pool, access, urgent_examinations).await;
-        }
-        .boxed()
+        async move { database.poller.run(member, &database.pool).await }.boxed()
     }
 }

@@ -42,7 +42,11 @@ impl PostgresStore {
         let connector = Connector::from(access.clone())
             .with_spec(boundary.spec.connection.as_ref())
             .with_logins(&context.logins);
-        Some((access, self.databases.get(&connector, || Database::new(connector.clone()))))
+        Some((
+            access,
+            self.databases
+                .get(&connector, || Database::new(connector.clone(), &namespace, &context.schedulers)),
+        ))
     }
 }
 

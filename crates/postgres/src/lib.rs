@@ -40,4 +40,4 @@ pub(crate) use database::Database;
 pub use database::Databases;
 pub use factory::PostgresStore;
 pub use guard::names::BoundaryRef;
-pub use managed::backend::{Postgres, remove, script, trigger};
+pub use managed::backend::{Postgres, remove, script, trigger, with_schedulers};

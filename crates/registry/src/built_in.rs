@@ -10,6 +10,7 @@ use fencedlock_rules::ledger::Counts;
 use fencedlock_store::{
     Backend, Backends, ConnectionSource, PermissionReader, StoreContext, StoreError,
     access::{ConnectionSourceExt, LoginCache},
+    scheduler::Schedulers,
 };
 use futures::{FutureExt, future};
 use kube::{Client, ResourceExt};
@@ -26,7 +27,9 @@ pub struct BuiltInBackends {
 impl BuiltInBackends {
     /// Creates backends that use this client to read Secrets and write fences to objects.
     pub fn new(client: Client) -> Self {
-        Self { context: StoreContext { client, logins: LoginCache::default() }, stores: Stores::new() }
+        let context =
+            StoreContext { client, logins: LoginCache::default(), schedulers: Schedulers::default() };
+        Self { context, stores: Stores::new() }
     }
 
     /// Sets the API servers, so that the guard of Kubernetes objects is probed at each of them.
@@ -66,8 +69,7 @@ impl Backends for BuiltInBackends {
         boundary: &WriteBoundary,
         additions: &BoundarySpecAdditions,
     ) -> Option<Arc<dyn Backend>> {
-        let context =
-            StoreContext { client: self.context.client.clone(), logins: self.context.logins.for_opening() };
+        let context = StoreContext { logins: self.context.logins.for_opening(), ..self.context.clone() };
         self.stores.get(boundary.spec.type_)?.backend(&context, boundary, additions, None)
     }
 
@@ -93,7 +95,11 @@ impl Backends for BuiltInBackends {
         &self,
         boundary: &WriteBoundary,
     ) -> Option<future::BoxFuture<'static, Result<Counts, StoreError>>> {
-        fencedlock_postgres::ledger::read::count(self.ledger_connection(boundary)?, boundary)
+        fencedlock_postgres::ledger::read::count(
+            self.ledger_connection(boundary)?,
+            boundary,
+            &self.context.schedulers,
+        )
     }
 
     fn ledger_trigger(&self, boundary: &WriteBoundary, ledger: &Ledger) -> Option<String> {

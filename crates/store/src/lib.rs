@@ -23,6 +23,7 @@ pub mod recent;
 pub mod replication;
 
 pub mod resolve;
+pub mod scheduler;
 pub mod side_effect;
 pub mod sql_rules;
 mod store;

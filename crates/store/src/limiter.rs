@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures::{FutureExt, future::BoxFuture};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
@@ -13,8 +12,6 @@ pub struct ConnectionLimiter {
     prompt: Arc<Semaphore>,
     blocked_after: Duration,
     running: Arc<Semaphore>,
-    /// Each operation that waits for its turn holds a reference.
-    waiting: Arc<()>,
 }
 
 /// An operation's place in a limiter, until it is dropped.
@@ -22,17 +19,6 @@ pub struct Turn {
     _running: Option<OwnedSemaphorePermit>,
     /// Holds a permit of [`ConnectionLimiter::prompt`] until the operation counts as blocked.
     _prompt: JoinSet<()>,
-}
-
-impl Turn {
-    /// Returns `operation` unstarted, and keeps the turn until it has ended or is dropped.
-    pub fn during<'a, T>(self, operation: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
-        async move {
-            let _turn = self;
-            operation.await
-        }
-        .boxed()
-    }
 }
 
 impl ConnectionLimiter {
@@ -43,16 +29,13 @@ impl ConnectionLimiter {
             prompt: Arc::new(Semaphore::new(prompt)),
             blocked_after,
             running: Arc::new(Semaphore::new(limit)),
-            waiting: Arc::default(),
         }
     }
 
-    /// Waits for a turn. `ready` runs at the head of the queue, and delays the operations behind it too.
-    pub async fn enter(&self, ready: impl Future<Output = ()>) -> Turn {
-        let _waiting = Arc::clone(&self.waiting);
+    /// Waits for a turn.
+    pub async fn enter(&self) -> Turn {
         let permit = Arc::clone(&self.prompt).acquire_owned().await;
         let running = Arc::clone(&self.running).acquire_owned().await.ok();
-        ready.await;
         let blocked = tokio::time::sleep(self.blocked_after);
         let mut prompt = JoinSet::new();
         prompt.spawn(async move {
@@ -60,16 +43,6 @@ impl ConnectionLimiter {
             drop(permit);
         });
         Turn { _running: running, _prompt: prompt }
-    }
-
-    /// Whether an operation waits for its turn.
-    pub fn has_backlog(&self) -> bool {
-        Arc::strong_count(&self.waiting) > 1
-    }
-
-    /// Waits until the operations that are queued now have had their turn.
-    pub async fn pass(&self) {
-        drop(self.prompt.acquire().await);
     }
 }
 
@@ -84,22 +57,11 @@ mod tests {
     async fn blocked_operations_let_others_start_up_to_the_limit() {
         let (limiter, start) = (ConnectionLimiter::new(1, Duration::from_millis(100), 3), Instant::now());
         let run = async |milliseconds| {
-            let _turn = limiter.enter(async {}).await;
+            let _turn = limiter.enter().await;
             let started = start.elapsed().as_millis();
             sleep(Duration::from_millis(milliseconds)).await;
             started
         };
         assert_eq!(join_all([10, 1000, 10, 1000, 1000, 10].map(run)).await, [0, 10, 110, 120, 220, 1010]);
-    }
-
-    #[tokio::test]
-    async fn only_an_operation_that_still_waits_is_a_backlog() {
-        let limiter = ConnectionLimiter::new(1, Duration::ZERO, 1);
-        let _turn = limiter.enter(async {}).await;
-        assert!(!limiter.has_backlog());
-        let mut next = Box::pin(limiter.enter(async {}));
-        assert!(futures::poll!(&mut next).is_pending() && limiter.has_backlog());
-        drop(next);
-        assert!(!limiter.has_backlog());
     }
 }

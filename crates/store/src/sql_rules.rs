@@ -10,7 +10,7 @@ use super::{
     blocked::DEFAULT_PATIENCE,
     proof::{ClaimForm, GuardScope, Profile, default_limit, examination::KeepPartial},
 };
-use crate::Examination;
+use crate::{Activation, Examination};
 
 /// The properties that the proof of a managed guard tests.
 pub const PROFILE: Profile = Profile {
@@ -26,6 +26,14 @@ pub const PROFILE: Profile = Profile {
 pub const POLL_PERIOD: Duration = Duration::from_secs(10);
 /// The time after which a poll gives up on a connection, so that the next poll does not inherit one that hangs.
 pub const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long an activation waits for its turn. After a longer wait, the operator's timeout could cancel every attempt
+/// before it has installed the guard or terminated a stalled owner.
+pub const MAX_ACTIVATION_WAIT: Duration = Duration::from_secs(4);
+
+/// The result of an activation whose turn has not come in time.
+pub fn blocked_by_queue() -> Activation {
+    Activation::Blocked("the takeovers of other boundaries on this server".to_owned())
+}
 
 /// How long a former owner's open transaction is waited for, given the boundary's `patience`.
 pub fn patience(declared: Option<ShortDuration>) -> Duration {

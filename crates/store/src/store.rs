@@ -12,6 +12,7 @@ use super::{
     error::StoreError,
     manual_guard::ManualGuard,
     permissions::PermissionReader,
+    scheduler::Schedulers,
     worker_command::{ClaimDelivery, WorkerCommand, WorkerGrant},
 };
 
@@ -22,6 +23,8 @@ pub struct StoreContext {
     pub client: Client,
     /// A store whose guard can be opened passes these to its connectors.
     pub logins: LoginCache,
+    /// The budgets of connections, which a store of SQL servers passes to its tenants.
+    pub schedulers: Schedulers,
 }
 
 /// One kind of store, with the state that its boundaries share. Commands that have no cluster create one too, so

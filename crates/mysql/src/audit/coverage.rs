@@ -3,12 +3,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use fencedlock_rules::coverage::{GuardId, Permissions, Target, Writable};
-use fencedlock_store::{change_detector::fingerprint, recent::RecentReads};
-use tokio::time::{Instant, timeout_at};
+use fencedlock_store::{change_detector::fingerprint, recent::RecentReads, scheduler::Work};
+use tokio::time::Instant;
 
 use super::bypass::WRITES;
 use crate::{
@@ -32,9 +31,6 @@ pub(crate) const BASE_TABLES: &str = "select table_schema, table_name from infor
     'performance_schema', 'mysql', 'sys', 'fencedlock')";
 const VIEWS: &str = "select table_schema, table_name from information_schema.views where \
     is_updatable = 'YES' and table_schema not in ('mysql', 'sys')";
-
-/// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
-const BATCH_TIME: Duration = Duration::from_secs(2);
 
 /// The objects that a user could write through.
 struct Candidates {
@@ -75,7 +71,7 @@ pub(crate) async fn read(
     by_name: impl Fn(&str, &str) -> GuardId,
 ) -> Result<Permissions> {
     let requested = Instant::now();
-    drop(timeout_at(requested + BATCH_TIME, context.server.pass_examinations()).await);
+    context.server.tenant.pass_examinations().await;
     // Boxed once it runs, so that the callers that only wait stay small.
     let read = async { Box::pin(Inventory::read(context)).await.map(Arc::new) };
     let inventory = inventories.0.get((), requested, read).await?;
@@ -150,6 +146,7 @@ impl Candidates {
 
 impl Inventory {
     async fn read(context: &Context) -> Result<Self> {
+        let _turn = context.server.tenant.enter(Work::Read).await;
         let session = &mut context.connect().await?;
         OwnGrants::read(session).await?.require_full_view(true)?;
         let privileges = Privileges::read(session).await?;

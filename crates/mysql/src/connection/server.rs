@@ -105,6 +105,11 @@ impl Server {
         ids.into_iter().find(|id| !id.is_empty()).unwrap_or_default()
     }
 
+    /// The identity, unless it is only the host name, which the servers of different namespaces often have in common.
+    pub(crate) fn unique_identity(&self) -> Option<&str> {
+        Some(self.identity()).filter(|identity| *identity != self.get("hostname"))
+    }
+
     /// The cause, if a crash may roll back the fence.
     pub(crate) fn not_durable(&self) -> Option<String> {
         let settings = ["innodb_flush_log_at_trx_commit"].into_iter();

@@ -52,6 +52,11 @@ pub(crate) async fn options(access: &Connector) -> Result<MySqlConnectOptions> {
     Ok(options.pipes_as_concat(false).timezone(None).disable_statement_logging())
 }
 
+/// The server's `host:port`.
+pub(crate) fn address(options: &MySqlConnectOptions) -> String {
+    format!("{}:{}", options.get_host(), options.get_port())
+}
+
 fn parse(url: &str, has_authorities: bool) -> Result<MySqlConnectOptions, &'static str> {
     const NOT_A_URL: &str = "is not a URL of the form mysql://user:password@host:3306?ssl-mode=VERIFY_IDENTITY. \
                              Percent-encode special characters in the user name and password";

@@ -34,8 +34,11 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Opens a session. The caller must hold a turn from the server's tenant.
     pub(crate) async fn connect(&self) -> Result<Session> {
-        Session::connect(url::options(&self.access).await?).await
+        let options = url::options(&self.access).await?;
+        self.server.tenant.locate(&url::address(&options)).await;
+        Session::connect(options).await
     }
 
     pub(crate) fn patience(&self) -> Duration {

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_store::{ChangeCallback, PollCallback, StoreError, sql_rules::POLL_TIMEOUT};
+use fencedlock_store::{ChangeCallback, PollCallback, StoreError, scheduler::Work, sql_rules::POLL_TIMEOUT};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -120,6 +120,13 @@ pub(crate) fn record_findings(context: &Context, findings: &AuditResults) {
 /// it is no evidence about a guard.
 async fn check(members: &[Arc<Member>]) {
     let Some(Member { context, .. }) = members.first().map(Arc::as_ref) else { return };
+    let tenant = &context.server.tenant;
+    // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
+    let Ok(_turn) = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await else {
+        let error = StoreError::TimedOut(POLL_TIMEOUT);
+        *context.server.outage.lock() = Some(error.clone());
+        return fail(members, &error, Instant::now());
+    };
     let (began, mut round) = (Instant::now(), Round::default());
     let mut open: Option<(Session, Server)> = None;
     for (index, member) in members.iter().enumerate() {
@@ -135,7 +142,7 @@ async fn check(members: &[Arc<Member>]) {
         let Some((session, server)) = &mut open else { return };
         // Without a guard there is no proof, and its examination is probably in the queue. Reporting the installation
         // would cause a second one.
-        let is_skipped = member.is_uninstalled() && context.server.urgent_examinations.has_backlog();
+        let is_skipped = member.is_uninstalled() && tenant.has_backlog(Work::UrgentExamination);
         let result = if is_skipped { None } else { Some(read(member, session, server, &mut round).await) };
         (member.on_poll)(Ok(()));
         match result {
@@ -178,6 +185,9 @@ async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Sessio
     let mut session = context.connect().await?;
     let server = Server::read(&mut session).await?;
     context.server.replication.record(server.replication());
+    if let Some(identity) = server.unique_identity() {
+        context.server.tenant.identify(identity);
+    }
     session.remember_results(failures);
     Ok((session, server))
 }

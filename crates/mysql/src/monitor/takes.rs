@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use fencedlock_store::sql_rules::POLL_TIMEOUT;
+use fencedlock_store::{scheduler::Work, sql_rules::POLL_TIMEOUT};
 
 use super::member::Member;
 use crate::{
@@ -14,6 +14,7 @@ use crate::{
 pub(super) async fn unblock(members: &[Arc<Member>]) {
     let members: Vec<_> = members.iter().filter(|member| member.may_enforce_keys()).collect();
     let Some(first) = members.first() else { return };
+    let _turn = first.context.server.tenant.enter(Work::Check).await;
     let search = async {
         let session = &mut first.context.connect().await?;
         let waiting = guards_with_waiting_takes(session).await?;

@@ -1,9 +1,11 @@
-//! Boundaries that share a credential share queues and reads, and none of them delays what is critical for another.
+//! Boundaries that share a credential share reads, and none of them delays what is critical for another.
 
-use std::pin::pin;
+use std::{pin::pin, time::Duration};
 
-use fencedlock_mysql::MySql;
-use fencedlock_store::{Activation, Backend, ExamineRequest, MovedBy, QueuedExamination, Urgency};
+use fencedlock_mysql::{MySql, with_schedulers};
+use fencedlock_store::{
+    Activation, Backend, ExamineRequest, MovedBy, QueuedExamination, Urgency, scheduler::Schedulers,
+};
 use fencedlock_test_servers::{BackendExt, FindingsExt, follower::Follower, mysql::*};
 use fencedlock_testkit::{TIMEOUT, eventually, proxy::Proxy};
 use futures::{future::join_all, poll};
@@ -28,7 +30,7 @@ fn fleet(server: &Server, count: usize) -> Vec<MySql> {
     fleet_at(server, &server.url("fencedlock"), count)
 }
 
-/// Takes every place of the routine and urgent examinations, until the result is dropped.
+/// Takes every place of the urgent examinations and one more, until the result is dropped.
 async fn congest<'a>(backend: &'a MySql, request: &'a ExamineRequest) -> Vec<QueuedExamination<'a>> {
     let urgencies = [Urgency::Urgent, Urgency::Urgent, Urgency::Routine];
     join_all(urgencies.map(|urgency| backend.examine(request, urgency))).await
@@ -59,7 +61,7 @@ async fn a_round_lists_a_schema_once_and_reports_only_the_changed_boundary() {
 }
 
 #[tokio::test]
-async fn a_dropped_trigger_and_a_new_bypass_overtake_the_queued_examinations() {
+async fn a_dropped_trigger_its_repair_and_a_new_bypass_overtake_the_queued_examinations() {
     let server = Server::new();
     let (fleet, request) = (fleet(&server, 3), ExamineRequest::default());
     for backend in &fleet {
@@ -80,6 +82,10 @@ async fn a_dropped_trigger_and_a_new_bypass_overtake_the_queued_examinations() {
     server.drop_trigger("t1", "INSERT");
     let report = timeout(TIMEOUT, damaged).await.unwrap().await.unwrap();
     assert!(report.guard_altered().unwrap().contains("INSERT trigger"));
+    let repair = ExamineRequest { repair: true, ..ExamineRequest::default() };
+    let report =
+        timeout(TIMEOUT, fleet[1].examine(&repair, Urgency::Urgent)).await.expect("a repair's turn").await;
+    assert!(is_proven(&report.unwrap()));
     server.sql("grant drop on app.t2 to web");
     let report = timeout(TIMEOUT, bypassed).await.unwrap().await.unwrap();
     assert!(report.bypasses()[0].message.contains("DROP"), "{report:#?}");
@@ -203,6 +209,32 @@ async fn an_activation_tells_a_long_queue_from_an_outage() {
         eventually("the end of the outage", async || follower.next_poll().await.is_ok()).await;
     }
     assert_eq!(activate(&fleet[0], 2).await, Activation::Activated);
+}
+
+#[tokio::test]
+async fn namespaces_share_the_budget_of_a_server_but_no_login() {
+    let server = Server::new();
+    server.sql("alter user fencedlock with max_user_connections 24");
+    let proxy = Proxy::to(([127, 0, 0, 1], server.port).into()).await;
+    proxy.slow_down(Duration::from_millis(50));
+    let read_fence = async |n: usize, schedulers: Schedulers| {
+        let password = if n == 0 { "wrong" } else { "fencedlock" };
+        let mut declared = boundary("Enforce", json!({}));
+        declared["metadata"]["namespace"] = json!(format!("team-{n}"));
+        let backend = backend_at(format!("mysql://fencedlock:{password}@{}", proxy.address), None, &declared);
+        with_schedulers(backend, &schedulers)
+            .observe()
+            .await
+            .err()
+            .map(|error| error.code().unwrap().to_owned())
+    };
+    let errors = |reads: Vec<Option<String>>| reads.into_iter().flatten().collect::<Vec<_>>();
+    let shared = Schedulers::default();
+    assert_eq!(errors(join_all((0..40).map(|n| read_fence(n, shared.clone()))).await), ["1045"]);
+
+    // The defect: a budget for each namespace.
+    let refusals = errors(join_all((1..40).map(|n| read_fence(n, Schedulers::default()))).await);
+    assert!(refusals.iter().any(|code| code == "1226"), "{refusals:?}");
 }
 
 #[tokio::test]

@@ -228,7 +228,7 @@ impl CoverageChecks {
             let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
             let (limiter, targets) = (Arc::clone(&self.limiter), Arc::clone(&self.targets));
             let work = async move {
-                let _turn = limiter.enter(async {}).await;
+                let _turn = limiter.enter().await;
                 let result = tokio::time::timeout(PERMIT_TIME + timeout, read).await;
                 let result = result.unwrap_or(Err(StoreError::TimedOut(timeout)));
                 Ok(share(result?, &targets))

@@ -15,6 +15,7 @@ use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
     proof::{ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, limit_detail, run},
+    scheduler::Schedulers,
     sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, future::BoxFuture};
@@ -64,7 +65,7 @@ impl Conditional {
         writes: WritesPerEpoch,
     ) -> Self {
         Self {
-            database: Database::new(access.into()),
+            database: Database::new(access.into(), id.namespace, &Schedulers::default()),
             names: ObjectNames::new(id.namespace, id.boundary, id.lock),
             spec,
             declared,
@@ -134,7 +135,7 @@ impl Conditional {
             )
         })?;
         // The session is not reused afterwards, because the application's triggers may have changed its state.
-        let (primary, session) = self.database.connect(since).await?;
+        let (primary, session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
         let polled = self.polled();
         let template = &polled.template;
@@ -329,10 +330,10 @@ impl Backend for Conditional {
 
     fn examine<'a>(
         &'a self,
-        _: &'a ExamineRequest,
+        request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
-        self.database.queue_examination(urgency, |since| self.run_examination(since)).boxed()
+        self.database.queue_examination((request, urgency), |since| self.run_examination(since)).boxed()
     }
 
     fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {

@@ -10,7 +10,11 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_store::{Connector, ExamineError, recent::RecentReads};
+use fencedlock_store::{
+    Connector, ExamineError,
+    recent::RecentReads,
+    scheduler::{Driver, Idle, Schedulers, Tenant, Work},
+};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -21,36 +25,54 @@ const IDLE_TIME: Duration = Duration::from_secs(2);
 /// The least time that an open session gets to respond. A connection can die without being closed.
 const MIN_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
+const DRIVER: Driver = Driver {
+    connections: |work| match work {
+        // A canary has two writing sessions.
+        Work::Repair | Work::UrgentExamination | Work::RoutineExamination => 3,
+        _ => 1,
+    },
+    address: |access| Box::pin(async { Some(ConnectionConfig::read(access).await.ok()?.address()) }),
+};
+
+struct IdleSession {
+    session: Idle<Session>,
+    identity: Arc<str>,
+    opened_at: Instant,
+    idle_since: Instant,
+}
+
 #[derive(Default)]
-struct Idle {
-    /// With the time at which each became idle. The one that was opened first comes last, and is used first: its
-    /// plans and caches make an examination several times cheaper.
-    sessions: Vec<(Instant, Session)>,
+struct IdleSessions {
+    /// The one that was opened first comes last, and is used first: its plans and caches make an examination several
+    /// times cheaper.
+    sessions: Vec<IdleSession>,
     /// Whether the session that was opened first stays open without work.
     keeps_one: bool,
 }
 
-impl Idle {
+impl IdleSessions {
     fn close_expired(&mut self) {
         let kept = self.sessions.pop_if(|_| self.keeps_one);
-        self.sessions.retain(|(since, _)| since.elapsed() < IDLE_TIME);
+        self.sessions.retain(|idle| idle.idle_since.elapsed() < IDLE_TIME);
         self.sessions.extend(kept);
     }
 
-    /// Closes the sessions that cannot stand for a new one with this identity.
-    fn close_other_than(&mut self, identity: &str) {
-        self.sessions.retain(|(_, session)| *session.identity == *identity && !session.client.is_closed());
+    /// Takes the first session that is still open.
+    fn take(&mut self) -> Option<Session> {
+        std::iter::from_fn(|| self.sessions.pop())
+            .find_map(|idle| idle.session.take().filter(|session| !session.client.is_closed()))
     }
 }
 
-#[derive(Default)]
+/// Its connections count against the server's budget, so a caller must hold a turn from [`Pool::tenant`].
 pub(crate) struct Pool {
+    pub(crate) tenant: Tenant,
     primary: RecentReads<(), Result<Arc<Primary>, ExamineError>>,
-    idle: Arc<Mutex<Idle>>,
+    idle: Arc<Mutex<IdleSessions>>,
 }
 
 /// The server that a new connection reached.
-pub struct Primary {
+pub(crate) struct Primary {
     pub config: ConnectionConfig,
     identity: Arc<str>,
     /// At least as long as that connection took to open, so that a slow server keeps its sessions.
@@ -58,59 +80,61 @@ pub struct Primary {
 }
 
 impl Primary {
-    /// Opens another session.
-    pub async fn connect(&self) -> Result<Session, ExamineError> {
-        self.config.with_generic_plans().connect_to_examine().await
-    }
-
-    /// Whether an open session is equivalent to a new one.
-    pub(crate) async fn accepts(&self, session: &Session) -> bool {
-        session.identity == self.identity
-            && tokio::time::timeout(self.ping_timeout, session.client.check_connection())
-                .await
-                .is_ok_and(|response| response.is_ok())
+    /// Whether an open session still responds.
+    async fn responds(&self, session: &Session) -> bool {
+        let response = tokio::time::timeout(self.ping_timeout, session.client.check_connection()).await;
+        response.is_ok_and(|response| response.is_ok())
     }
 }
 
 impl Pool {
-    /// Finds the server with the current Secret and a connection that was opened at or after `since`.
-    pub(crate) async fn primary(
+    pub(crate) fn new(access: Connector, namespace: &str, schedulers: &Schedulers) -> Self {
+        let tenant = Tenant::new(access, namespace, DRIVER, schedulers);
+        Self { tenant, primary: RecentReads::default(), idle: Arc::default() }
+    }
+
+    /// Returns a session on the server that the address has led to at or after `since`. It closes when dropped, unless
+    /// it is [released](Self::release).
+    pub(crate) async fn connect(&self, since: Instant) -> Result<(Arc<Primary>, Session), ExamineError> {
+        self.connect_or_reuse(since, || self.idle.lock().take()).await
+    }
+
+    /// Like [`Self::connect`], with the open session that `reusable` returns instead of the pool's.
+    pub(crate) async fn connect_or_reuse(
         &self,
-        access: &Connector,
         since: Instant,
-    ) -> Result<Arc<Primary>, ExamineError> {
+        reusable: impl FnOnce() -> Option<Session>,
+    ) -> Result<(Arc<Primary>, Session), ExamineError> {
+        let mut opened = None;
         // Boxed once it runs, so that the callers that only wait stay small.
-        self.primary.get((), since, async { Box::pin(self.find_primary(access)).await }).await
-    }
-
-    async fn find_primary(&self, access: &Connector) -> Result<Arc<Primary>, ExamineError> {
-        let config = ConnectionConfig::read(access).await?;
-        let started = Instant::now();
-        let session = config.with_generic_plans().connect_to_examine().await?;
-        let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
-        let identity = Arc::clone(&session.identity);
-        self.idle.lock().close_other_than(&identity);
-        if self.idle.lock().sessions.is_empty() {
-            self.release(session);
-        }
-        Ok(Arc::new(Primary { config, identity, ping_timeout }))
-    }
-
-    /// Returns a session on that server. It closes when dropped, unless it is [released](Self::release).
-    pub(crate) async fn session(&self, primary: &Primary) -> Result<Session, ExamineError> {
-        let idle = {
-            let mut idle = self.idle.lock();
-            idle.close_other_than(&primary.identity);
-            idle.sessions.pop()
-        };
-        if let Some((_, session)) = idle {
-            if primary.accepts(&session).await {
-                return Ok(session);
+        let primary =
+            self.primary.get((), since, async { Box::pin(self.find_primary(&mut opened)).await }).await?;
+        self.idle.lock().sessions.retain(|idle| idle.identity == primary.identity);
+        if let Some(session) = reusable().filter(|session| session.identity == primary.identity) {
+            // The turn may cover only one connection.
+            opened = None;
+            if primary.responds(&session).await {
+                return Ok((primary, session));
             }
-            // Whatever broke this session has probably broken the other idle ones too.
+            // Whatever broke this session has probably broken the idle ones too.
             self.idle.lock().sessions.clear();
         }
-        primary.connect().await
+        let session = match opened {
+            Some(session) => session,
+            None => primary.config.with_generic_plans().connect_to_examine().await?,
+        };
+        Ok((primary, session))
+    }
+
+    /// Finds the server with the current Secret and a new connection, which it leaves in `opened`.
+    async fn find_primary(&self, opened: &mut Option<Session>) -> Result<Arc<Primary>, ExamineError> {
+        let config = ConnectionConfig::read(&self.tenant.access).await?;
+        self.tenant.locate(&config.address()).await;
+        let started = Instant::now();
+        let session = opened.insert(config.with_generic_plans().connect_to_examine().await?);
+        let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
+        self.tenant.identify(&session.server_id);
+        Ok(Arc::new(Primary { config, identity: Arc::clone(&session.identity), ping_timeout }))
     }
 
     /// Offers a session for reuse. It must have no running query, open transaction, lock or changed setting.
@@ -118,9 +142,16 @@ impl Pool {
         if session.is_full() {
             return;
         }
+        let (identity, opened_at) = (Arc::clone(&session.identity), session.opened_at.into());
+        let session = IdleSession {
+            session: self.tenant.keep(session),
+            identity,
+            opened_at,
+            idle_since: Instant::now(),
+        };
         let mut idle = self.idle.lock();
-        idle.sessions.push((Instant::now(), session));
-        idle.sessions.sort_by_key(|(_, session)| Reverse(session.opened_at));
+        idle.sessions.push(session);
+        idle.sessions.sort_by_key(|idle| Reverse(idle.opened_at));
         tokio::spawn(close_when_expired(Arc::downgrade(&self.idle)));
     }
 
@@ -132,7 +163,7 @@ impl Pool {
     }
 }
 
-async fn close_when_expired(idle: Weak<Mutex<Idle>>) {
+async fn close_when_expired(idle: Weak<Mutex<IdleSessions>>) {
     tokio::time::sleep(IDLE_TIME).await;
     if let Some(idle) = idle.upgrade() {
         idle.lock().close_expired();

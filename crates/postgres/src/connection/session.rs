@@ -25,8 +25,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 type Parameters<'a> = [&'a (dyn ToSql + Sync)];
 
 /// The number of guards after which a session is replaced. The server keeps the compiled functions, plans and metadata of
-/// each guard, about 0.5 MiB, until the session ends. A new session costs about as much CPU as two examinations.
-const MAX_GUARDS: usize = 16;
+/// each guard, about 0.5 MiB, until the session ends. A new session costs about as much CPU as four examinations.
+const MAX_GUARDS: usize = 32;
 
 /// A database connection that closes when dropped.
 pub struct Session {
@@ -38,6 +38,8 @@ pub struct Session {
     pub user: String,
     /// The time at which the server was started.
     pub(crate) server_start: String,
+    /// That time in a form that no setting of the session affects.
+    pub(crate) server_id: String,
     /// The server's `server_version_num`.
     pub(crate) server_version: u32,
     /// Equal for two sessions only if they have the same server process, connection settings, login and defaults.
@@ -127,6 +129,7 @@ impl Session {
             opened_at: Instant::now(),
             user: String::new(),
             server_start: String::new(),
+            server_id: String::new(),
             server_version: 0,
             identity: Arc::default(),
             statements: Statements::default(),

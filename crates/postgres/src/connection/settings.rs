@@ -37,7 +37,7 @@ const LOGIN_REJECTED: [SqlState; 4] = [
 
 /// The connection and TLS settings of a database.
 #[derive(Clone)]
-pub struct ConnectionConfig {
+pub(crate) struct ConnectionConfig {
     config: Config,
     tls: MakeRustlsConnect,
     /// The field name used in error messages.
@@ -194,7 +194,7 @@ impl ConnectionConfig {
     ///
     /// # Errors
     /// When the server cannot be reached, refuses, is a standby, or is a pooler.
-    pub async fn connect(&self) -> Result<Session, StoreError> {
+    pub(crate) async fn connect(&self) -> Result<Session, StoreError> {
         self.connect_to_examine().await.map_err(ExamineError::into_inner)
     }
 
@@ -231,7 +231,7 @@ impl ConnectionConfig {
             .client
             .simple_query(&format!(
                 "select pg_is_in_recovery(), session_user, pg_postmaster_start_time(), {IDENTITY}, \
-                 current_setting('server_version_num'), {columns}"
+                 current_setting('server_version_num'), extract(epoch from pg_postmaster_start_time()), {columns}"
             ))
             .await
             .map_err(|error| sql_error(&error))?;
@@ -239,7 +239,7 @@ impl ConnectionConfig {
             .iter()
             .find_map(|message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None });
         let value = |index| row.and_then(|row| row.get(index));
-        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 5) != Some(expected)) {
+        if SETTINGS.iter().enumerate().any(|(index, (_, expected))| value(index + 6) != Some(expected)) {
             return Err(self.pooler_error("it ignores the startup options").into());
         }
         if value(0) != Some("f") {
@@ -248,13 +248,14 @@ impl ConnectionConfig {
                 format!("{}: the URL points to a read-only standby: use the primary's URL", self.field),
             )));
         }
-        let [user, server_start, others, version] =
-            [1, 2, 3, 4].map(|index| value(index).unwrap_or_default());
+        let [user, server_start, others, version, server_id] =
+            [1, 2, 3, 4, 5].map(|index| value(index).unwrap_or_default());
         // The configuration prints no password.
         session.identity = format!("{:?} {server_start} {others}", self.config).into();
         session.server_version = version.parse().unwrap_or_default();
         user.clone_into(&mut session.user);
         server_start.clone_into(&mut session.server_start);
+        server_id.clone_into(&mut session.server_id);
         Ok(session)
     }
 
@@ -270,8 +271,17 @@ impl ConnectionConfig {
         )
     }
 
+    /// The first `host:port` that the URL names.
+    pub(crate) fn address(&self) -> String {
+        self.addresses().into_iter().next().unwrap_or_default()
+    }
+
     /// Every server that the URL names.
     fn servers(&self) -> String {
+        self.addresses().join(", ")
+    }
+
+    fn addresses(&self) -> Vec<String> {
         let hosts = self.config.get_hosts().iter().map(|host| match host {
             Host::Tcp(name) => name.clone(),
             Host::Unix(path) => path.display().to_string(),
@@ -283,12 +293,7 @@ impl ConnectionConfig {
         };
         let ports = self.config.get_ports();
         let port = |index| ports.get(index).or_else(|| ports.first()).copied().unwrap_or(DEFAULT_PORT);
-        hosts
-            .iter()
-            .enumerate()
-            .map(|(index, host)| format!("{host}:{}", port(index)))
-            .collect::<Vec<_>>()
-            .join(", ")
+        hosts.iter().enumerate().map(|(index, host)| format!("{host}:{}", port(index))).collect()
     }
 
     fn connect_error(&self, error: &tokio_postgres::Error) -> StoreError {

@@ -6,13 +6,16 @@ use std::time::Duration;
 use fencedlock_client::ledger::{LedgerLocation, LedgerLocationExt, client::Effect};
 use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::ledger::{Counts, unknown_after};
-use fencedlock_store::{ConnectionSource, Connector, StoreError};
+use fencedlock_store::{
+    ConnectionSource, Connector, StoreError,
+    scheduler::{Schedulers, Work},
+};
 use futures::future::BoxFuture;
 use kube::ResourceExt;
 use serde::Serialize;
 use tokio_postgres::types::ToSql;
 
-use crate::{Session, connection::settings::ConnectionConfig};
+use crate::{Database, Session, connection::settings::ConnectionConfig};
 
 /// The current state of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -73,16 +76,19 @@ impl std::fmt::Debug for LedgerReader {
 pub fn count(
     access: ConnectionSource,
     boundary: &WriteBoundary,
+    schedulers: &Schedulers,
 ) -> Option<BoxFuture<'static, Result<Counts, StoreError>>> {
     let spec = &boundary.spec;
     let ledger = spec.ledger()?;
-    let location =
-        LedgerLocation::new(&ledger.schema, &ledger.table, &boundary.namespace()?, &spec.lock_ref.name);
-    let access = Connector::from(access).with_spec(spec.connection.as_ref());
+    let namespace = boundary.namespace()?;
+    let location = LedgerLocation::new(&ledger.schema, &ledger.table, &namespace, &spec.lock_ref.name);
+    let database =
+        Database::new(Connector::from(access).with_spec(spec.connection.as_ref()), &namespace, schedulers);
     let overdue_after = unknown_after(ledger);
     Some(Box::pin(async move {
         let location = location.map_err(|error| StoreError::refused(error.to_string()))?;
-        LedgerReader::connect_with(&access, location).await?.counts(overdue_after).await
+        let (session, _turn) = database.session(Work::Read, tokio::time::Instant::now()).await?;
+        LedgerReader { session, location }.counts(overdue_after).await
     }))
 }
 
@@ -95,11 +101,7 @@ impl LedgerReader {
     /// # Errors
     /// When the database cannot be reached or refuses.
     pub async fn connect(access: &ConnectionSource, location: LedgerLocation) -> Result<Self, StoreError> {
-        Self::connect_with(&access.clone().into(), location).await
-    }
-
-    async fn connect_with(access: &Connector, location: LedgerLocation) -> Result<Self, StoreError> {
-        Ok(Self { session: ConnectionConfig::read(access).await?.connect().await?, location })
+        Ok(Self { session: ConnectionConfig::read(&access.clone().into()).await?.connect().await?, location })
     }
 
     /// Renders a query with the names of this ledger's views.

@@ -4,7 +4,7 @@ use fencedlock_core::{
     api::GuardMode,
     epoch::{Epoch, Holder},
 };
-use fencedlock_store::{Activation, Observation, StoreError, blocked};
+use fencedlock_store::{Activation, Observation, StoreError, blocked, scheduler::Work, sql_rules};
 
 use super::backend::{Postgres, install_error};
 use crate::{
@@ -22,7 +22,10 @@ impl Postgres {
     ) -> Result<Activation, StoreError> {
         let (mut session, mut turn) = if blocked::is_blocked(&self.blocked, self.names.plain("fence"), epoch)
         {
-            self.database.for_blocked_activation().await?
+            let Some(connected) = self.database.for_slow_activation(Work::BlockedTakeover).await? else {
+                return Ok(sql_rules::blocked_by_queue());
+            };
+            connected
         } else {
             self.database.for_activation(&self.declaration).await?
         };
@@ -30,7 +33,11 @@ impl Postgres {
         if record.is_none() {
             self.database.pool.release(session);
             drop(turn);
-            (session, turn) = self.database.for_installation().await?;
+            // The server runs one installation at a time, so the others wait where they need no connection.
+            (session, turn) =
+                self.database.for_slow_activation(Work::Installation).await?.ok_or_else(|| {
+                    StoreError::refused("the guards of other boundaries on this server are installed first")
+                })?;
             record = guard::read_record(session.reader(), &self.names).await?;
         }
         // Boxed, so that the activations in the queue stay small.

@@ -6,7 +6,7 @@ use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, P
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation, Owner,
     PollCallback, QueuedExamination, Replication, StoreError, Urgency, blocked::BlockedActivations,
-    sql_rules, sql_rules::POLL_PERIOD,
+    scheduler::Schedulers, sql_rules, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -57,7 +57,7 @@ impl Postgres {
         let names = ObjectNames::new(id.namespace, id.boundary, id.lock);
         let declaration = guard::Declaration { uid: id.uid.to_owned(), generation: id.generation };
         Self {
-            database: Database::new(access.into()),
+            database: Database::new(access.into(), id.namespace, &Schedulers::default()),
             names,
             spec,
             additions: BoundarySpecAdditions::default(),
@@ -151,7 +151,8 @@ impl Postgres {
     /// process with an outdated cache must not make it.
     pub(super) async fn confirm_kind_of_fence(&self, has_keys: bool) -> Result<(), StoreError> {
         let name = self.names.lock.rsplit('/').next().unwrap_or_default();
-        if self.database.access.has_database_epochs(name).await?.is_some_and(|current| current != has_keys) {
+        if self.database.access().has_database_epochs(name).await?.is_some_and(|current| current != has_keys)
+        {
             return Err(StoreError::unreachable(format!(
                 "the coordinator of FencedLock {name:?} has changed"
             )));
@@ -171,11 +172,18 @@ impl Postgres {
         let name = self.names.boundary.rsplit('/').next().unwrap_or_default();
         let is_lost = self
             .database
-            .access
+            .access()
             .is_current_generation(name, &self.declaration.uid, self.declaration.generation)
             .await?;
         if is_lost { Ok(Some(later)) } else { Err(self.declaration.superseded_error(later)) }
     }
+}
+
+/// Makes a backend share only the budgets of connections with others, as one of another namespace does. For tests.
+pub fn with_schedulers(backend: Postgres, schedulers: &Schedulers) -> Postgres {
+    let namespace = backend.names.boundary.split('/').next().unwrap_or_default();
+    let database = Database::new(backend.database.access().clone(), namespace, schedulers);
+    backend.with_database(database)
 }
 
 /// Converts an installation failure into an error that includes the fix.
@@ -265,7 +273,9 @@ impl Backend for Postgres {
         request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
-        self.database.queue_examination(urgency, |since| self.run_examination(request, since)).boxed()
+        self.database
+            .queue_examination((request, urgency), |since| self.run_examination(request, since))
+            .boxed()
     }
 
     fn follow(&self, on_change: ChangeCallback, on_poll: PollCallback) -> Option<BoxFuture<'static, ()>> {

@@ -2,7 +2,7 @@
 
 use fencedlock_core::api::{Problem, ProblemExt, conditions::reason};
 use fencedlock_rules::finding::Findings;
-use fencedlock_store::{ExamineError, MovedBy, StoreError};
+use fencedlock_store::{MovedBy, StoreError, scheduler::Work};
 use tokio::time::Instant;
 
 use super::{audit::GuardAudit, backend::Postgres};
@@ -12,8 +12,7 @@ impl Postgres {
     /// Reads the missing roles, tables and privileges, and the bypasses that the guard has or would have.
     pub(super) async fn run_diagnosis(&self) -> Result<Vec<Problem>, StoreError> {
         let since = Instant::now();
-        let _turn = self.database.permission_reads.enter(async {}).await;
-        let (_, session) = self.database.connect(since).await.map_err(ExamineError::into_inner)?;
+        let (session, _turn) = self.database.session(Work::Read, since).await?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         let template = self.template(&session, self.epochs(MovedBy::Unknown, record.as_ref()));
         let installed = guard::read(session.reader(), &template).await?;

@@ -30,6 +30,9 @@ use crate::{
     sql_error,
 };
 
+/// How long an installation waits for that of another examination, which may be blocked.
+const MAX_INSTALLATION_WAIT: Duration = Duration::from_secs(3);
+
 impl Postgres {
     /// Examines the boundary. It may use the reads of other examinations that began at or after `since`.
     pub(super) async fn run_examination(
@@ -37,7 +40,7 @@ impl Postgres {
         request: &ExamineRequest,
         since: Instant,
     ) -> Result<Examination, ExamineError> {
-        let (primary, mut session) = self.database.connect(since).await?;
+        let (primary, mut session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
         let report = self.examine_on(&mut session, &primary.config, request, since).await?;
         let is_complete =
@@ -234,7 +237,7 @@ impl Postgres {
     }
 
     async fn install(&self, session: &mut Session, template: &GuardTemplate) -> Result<(), StoreError> {
-        let _turn = self.database.examination_installs.enter(async {}).await;
+        let _installing = tokio::time::timeout(MAX_INSTALLATION_WAIT, self.database.installing.lock()).await;
         let record = guard::read_record(session.reader(), &self.names).await?;
         let lost = self.lost_generation(record.as_ref()).await?;
         if record.is_some_and(|record| record.keys.is_some() != template.has_keys()) {

@@ -1,7 +1,7 @@
 //! Opens a managed guard for `deletionPolicy: Open`, and closes it when a boundary adopts it.
 
 use fencedlock_core::api::GuardMode;
-use fencedlock_store::{ExamineError, StoreError};
+use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::Instant;
 
 use super::backend::Postgres;
@@ -12,8 +12,7 @@ use crate::{
 
 impl Postgres {
     pub(super) async fn open_guard(&self) -> Result<(), StoreError> {
-        let (_, mut session) =
-            self.database.connect(Instant::now()).await.map_err(ExamineError::into_inner)?;
+        let (mut session, _turn) = self.database.session(Work::Takeover, Instant::now()).await?;
         let template = self.template(&session, Epochs::Operator);
         opening::open(&mut session, &template, &self.declaration.uid).await?;
         self.database.pool.release(session);
@@ -21,7 +20,7 @@ impl Postgres {
     }
 
     pub(super) async fn has_closed_guard(&self) -> Result<bool, StoreError> {
-        let (_, session) = self.database.connect(Instant::now()).await.map_err(ExamineError::into_inner)?;
+        let (session, _turn) = self.database.session(Work::Takeover, Instant::now()).await?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         self.database.pool.release(session);
         Ok(record.is_some_and(|record| record.is_closed_or_closing()))
@@ -51,7 +50,7 @@ impl Postgres {
         }
         let [boundary, lock] =
             [&names.boundary, &names.lock].map(|name| name.rsplit('/').next().unwrap_or_default());
-        let is_declared = self.database.access.is_declared(boundary, uid, lock);
+        let is_declared = self.database.access().is_declared(boundary, uid, lock);
         if opening::adopt(session, names, uid, is_declared).await? {
             return opening::close(session, names).await.map(|()| true);
         }

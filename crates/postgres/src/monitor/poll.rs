@@ -11,10 +11,10 @@ use std::{
 };
 
 use fencedlock_store::{
-    Change, ChangeCallback, Connector, ExamineError, PollCallback, StoreError,
+    Change, ChangeCallback, ExamineError, PollCallback, StoreError,
     change_detector::{ChangeDetector, Indicators},
-    limiter::ConnectionLimiter,
     replication::ReplicationLog,
+    scheduler::{Idle, Work},
     sql_rules::POLL_TIMEOUT,
 };
 use parking_lot::Mutex;
@@ -78,25 +78,13 @@ impl Poller {
         member
     }
 
-    /// Has a member checked until the future is dropped. `examinations` is the queue that a reported change leads to.
-    pub(crate) async fn run(
-        &self,
-        member: Arc<Member>,
-        pool: &Pool,
-        access: &Connector,
-        examinations: &ConnectionLimiter,
-    ) {
+    /// Has a member checked until the future is dropped.
+    pub(crate) async fn run(&self, member: Arc<Member>, pool: &Pool) {
         let _running = self.running.lock().await;
         // Boxed, because every member has this future and only one gets here.
         Box::pin(async {
-            let checker = Checker {
-                pool,
-                access,
-                examinations,
-                replication: &self.replication,
-                session: None,
-                keeps_session: false,
-            };
+            let checker =
+                Checker { pool, replication: &self.replication, session: None, keeps_session: false };
             self.check_forever(checker, member.subject.period).await;
         })
         .await;
@@ -149,10 +137,8 @@ impl Poller {
 /// The connection of the checks.
 struct Checker<'a> {
     pool: &'a Pool,
-    access: &'a Connector,
-    examinations: &'a ConnectionLimiter,
     replication: &'a ReplicationLog,
-    session: Option<Session>,
+    session: Option<Idle<Session>>,
     /// Whether the session stays open between rounds.
     keeps_session: bool,
 }
@@ -180,6 +166,9 @@ impl Checker<'_> {
         queries: &[Option<MarkerQuery>],
     ) -> Result<(), StoreError> {
         let timed_out = |_| StoreError::TimedOut(POLL_TIMEOUT);
+        // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
+        let tenant = &self.pool.tenant;
+        let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await.map_err(timed_out)?;
         let session = match timeout(POLL_TIMEOUT, self.connect()).await.map_err(timed_out)? {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
@@ -196,7 +185,9 @@ impl Checker<'_> {
         for (member, marker) in unchecked.iter().zip(markers) {
             let snapshot = if let Some(snapshot) = member.unchanged(marker.as_ref()) {
                 Ok(snapshot)
-            } else if let Some(snapshot) = member.uninstalled().filter(|_| self.examinations.has_backlog()) {
+            } else if let Some(snapshot) =
+                member.uninstalled().filter(|_| tenant.has_backlog(Work::UrgentExamination))
+            {
                 // Its examination is probably in the queue. Reporting the installation would cause a second one.
                 Ok(snapshot)
             } else {
@@ -215,21 +206,18 @@ impl Checker<'_> {
             (member.on_poll)(Ok(()));
             *unchecked = &unchecked[1..];
         }
-        self.session = Some(session).filter(|session| self.keeps_session && !session.is_full());
+        self.session = (self.keeps_session && !session.is_full()).then(|| tenant.keep(session));
         Ok(())
     }
 
     async fn connect(&mut self) -> Result<Session, ExamineError> {
-        let open = self.session.take();
-        let primary = self.pool.primary(self.access, tokio::time::Instant::now()).await?;
-        if let Some(session) = open
-            && primary.accepts(&session).await
-        {
-            return Ok(session);
-        }
-        // A session from the pool would keep the caches of its earlier work.
-        let session =
-            if self.keeps_session { primary.connect().await? } else { self.pool.session(&primary).await? };
+        let (open, now) = (self.session.take(), tokio::time::Instant::now());
+        let (_, session) = if self.keeps_session {
+            // A session from the pool would keep the caches of its earlier work.
+            self.pool.connect_or_reuse(now, || open?.take()).await?
+        } else {
+            self.pool.connect(now).await?
+        };
         // A locked fence delays the checks of the other boundaries by this much. A slow query must end before the
         // step does, or the server would count as unreachable.
         session.run("set lock_timeout = '2s'; set statement_timeout = '6s'").await?;

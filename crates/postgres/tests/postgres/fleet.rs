@@ -10,8 +10,10 @@ use std::{
 };
 
 use fencedlock_core::api::GuardMode;
-use fencedlock_postgres::Postgres;
-use fencedlock_store::{Activation, Backend, ExamineRequest, Urgency};
+use fencedlock_postgres::{BoundaryRef, Postgres, with_schedulers};
+use fencedlock_store::{
+    Activation, Backend, ConnectionSource, ExamineRequest, Urgency, scheduler::Schedulers,
+};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     postgres::{Db, Server, activate, claim, connect, examine, is_proven, sqlstate, text, until},
@@ -130,7 +132,7 @@ async fn a_canary_counts_only_for_identical_guards_and_only_if_it_passed() {
 #[tokio::test]
 async fn blocked_activations_do_not_delay_another_lock() {
     let db = Db::new().await;
-    let fleet = fleet(&db, 9).await;
+    let fleet = fleet(&db, 8).await;
     activate_all(&fleet, 1).await;
     let (healthy, blocked) = fleet.split_last().unwrap();
     let stalled = db.session("postgres").await;
@@ -161,6 +163,36 @@ async fn takeovers_on_a_slow_server_do_not_use_up_its_connections() {
     proxy.slow_down(Duration::from_millis(100));
     let outcomes = join_all(fleet.iter().map(|boundary| activate(boundary, 2, "b"))).await;
     assert!(outcomes.iter().all(|outcome| *outcome == Activation::Activated), "{outcomes:?}");
+}
+
+#[tokio::test]
+async fn namespaces_share_the_budget_of_a_server_but_no_login() {
+    let db = Db::new().await;
+    db.admin.batch_execute(&format!("alter role {} connection limit 24", db.operator)).await.unwrap();
+    let proxy = Proxy::to(local(db.port)).await;
+    proxy.slow_down(Duration::from_millis(100));
+    let url = url_at(&db, proxy.address.port(), &db.operator);
+    let read_fence = async |n: usize, schedulers: Schedulers| {
+        let url = if n == 0 { url.replace('@', "wrong@") } else { url.clone() };
+        let namespace = format!("team-{n}");
+        let id =
+            BoundaryRef { namespace: &namespace, boundary: "db", lock: "writer", uid: "uid", generation: 1 };
+        let (access, spec) =
+            (ConnectionSource::Given { url, authorities: None }, serde_json::from_value(db.spec()));
+        let boundary = Postgres::new(access, id, spec.unwrap(), GuardMode::Enforce, Arc::default());
+        let boundary = with_schedulers(boundary, &schedulers);
+        // The boundary keeps its idle session.
+        (boundary.observe().await.err().map(|error| error.code().unwrap().to_owned()), boundary)
+    };
+    let errors = |reads: Vec<(Option<String>, Postgres)>| {
+        reads.into_iter().filter_map(|read| read.0).collect::<Vec<_>>()
+    };
+    let shared = Schedulers::default();
+    assert_eq!(errors(join_all((0..40).map(|n| read_fence(n, shared.clone()))).await), ["28P01"]);
+
+    // The defect: a budget for each namespace.
+    let refusals = errors(join_all((1..30).map(|n| read_fence(n, Schedulers::default()))).await);
+    assert!(refusals.iter().any(|code| code == "53300"), "{refusals:?}");
 }
 
 fn url_at(db: &Db, port: u16, role: &str) -> String {
@@ -286,7 +318,7 @@ async fn one_session_checks_many_boundaries_and_reports_only_the_changed_one() {
 #[tokio::test]
 async fn a_session_is_replaced_after_it_has_used_many_guards() {
     let db = Db::new().await;
-    let fleet = fleet(&db, 20).await;
+    let fleet = fleet(&db, 34).await;
     activate_all(&fleet, 1).await;
     let record = "create table moves (pid int); grant insert on moves to public; create function record_move() returns \
                   trigger language plpgsql as 'begin insert into public.moves values (pg_backend_pid()); return null; end'";
@@ -298,7 +330,7 @@ async fn a_session_is_replaced_after_it_has_used_many_guards() {
     let _followers: Vec<_> = fleet.iter().map(|boundary| Follower::new(boundary)).collect();
     activate_all(&fleet, 2).await;
     let most = text(&db.admin, "select max(n) from (select count(*) n from moves group by pid) s").await;
-    assert!((2..=16).contains(&most.parse::<usize>().unwrap()), "one session moved {most} fences");
+    assert!((2..=32).contains(&most.parse::<usize>().unwrap()), "one session moved {most} fences");
 }
 
 #[tokio::test]
@@ -339,7 +371,7 @@ async fn the_checks_leave_a_first_installation_to_the_queued_examinations_but_mi
     };
     assert_eq!(changes_after_a_check().await, 1, "the first check");
     let queue = || boundary.examine(&request, Urgency::Urgent);
-    let mut running = join_all([queue(), queue(), queue()]).await;
+    let mut running = join_all([queue(), queue()]).await;
     let mut waiting = queue();
     assert!(futures::poll!(&mut waiting).is_pending());
 

@@ -1,0 +1,154 @@
+//! Decides whether an operation may start beside those that are running. Pure.
+
+use std::{sync::Arc, time::Duration};
+
+use crate::backend::{ExamineRequest, Urgency};
+
+/// The connections that the operations and idle sessions of one server may have. Users are promised 24, because the
+/// server still counts a connection for a moment after the operator has closed it.
+pub(super) const BUDGET: usize = 20;
+/// The connections up to which a namespace may start an operation beside another of the same kind.
+const SHARE: usize = 8;
+/// The connections up to which a namespace may start the only operation of its kind, unless that is vital.
+const EXTENDED_SHARE: usize = 11;
+
+/// The kinds of operations, in the order of their priority. The two last take turns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    /// A fence read, an activation that is not known to be slow, or the opening of a guard.
+    Takeover,
+    /// An examination that repairs a guard, or without which a verdict stays too good or a revocation has no effect.
+    Repair,
+    /// A round of the checks between examinations.
+    Check,
+    /// An activation that waits for a former owner's transaction.
+    BlockedTakeover,
+    /// An activation that installs a guard.
+    Installation,
+    /// A read of permissions or of a ledger, or a diagnosis.
+    Read,
+    UrgentExamination,
+    RoutineExamination,
+}
+
+/// The limits of one kind of work.
+struct Limits {
+    /// The operations that a namespace starts at once…
+    prompt: usize,
+    /// …and the most that it has, if those are slow.
+    operations: usize,
+    /// The connections of all namespaces.
+    connections: usize,
+    /// The connections that it leaves free for more important work.
+    headroom: usize,
+}
+
+impl Work {
+    /// The kind of an examination.
+    pub const fn examination(request: &ExamineRequest, urgency: Urgency) -> Self {
+        match urgency {
+            _ if request.repair => Self::Repair,
+            Urgency::Urgent => Self::UrgentExamination,
+            Urgency::Routine => Self::RoutineExamination,
+        }
+    }
+
+    /// Lower ranks go first. Examinations have the same one, so that constant changes let no proof expire.
+    pub(super) fn rank(self) -> Self {
+        self.min(Self::UrgentExamination)
+    }
+
+    fn is_examination(self) -> bool {
+        self >= Self::UrgentExamination
+    }
+
+    /// The time after which an operation counts as slow.
+    pub(super) const fn slow_after(self) -> Duration {
+        Duration::from_millis(match self {
+            Self::Takeover => 150,
+            Self::Installation | Self::Read => 3_000,
+            _ => 500,
+        })
+    }
+
+    const fn limits(self) -> Limits {
+        let (prompt, operations, connections, headroom) = match self {
+            Self::Takeover => (4, 8, 16, 0),
+            Self::Repair => (1, 2, 6, 0),
+            Self::Check => (4, 4, 8, 0),
+            Self::BlockedTakeover => (6, 6, 6, 3),
+            Self::Installation | Self::Read => (1, 2, 4, 3),
+            Self::UrgentExamination => (2, 2, 12, 4),
+            Self::RoutineExamination => (1, 2, 12, 4),
+        };
+        Limits { prompt, operations, connections, headroom }
+    }
+}
+
+/// What an operation asks for. Equal requests wait in one queue.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Request {
+    pub(super) namespace: Arc<str>,
+    pub(super) work: Work,
+    /// The most that it has open at once.
+    pub(super) connections: usize,
+}
+
+pub(super) struct Running {
+    pub(super) id: u64,
+    pub(super) request: Request,
+    pub(super) is_slow: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Decision {
+    Start,
+    /// It starts even if a more important operation waits for connections.
+    Overtake,
+    /// Its namespace or its kind of work has enough. Other operations may pass it.
+    Skip,
+    /// The server has too few free connections. Smaller operations must not keep taking those that become free.
+    Reserve,
+}
+
+/// The connections of the running operations that match a filter.
+pub(super) fn connections(running: &[Running], filter: impl Fn(&Request) -> bool) -> usize {
+    running
+        .iter()
+        .map(|other| &other.request)
+        .filter(|other| filter(other))
+        .map(|other| other.connections)
+        .sum()
+}
+
+pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
+    let limits = request.work.limits();
+    let free = BUDGET.saturating_sub(connections(running, |_| true));
+    let equal = || running.iter().filter(|other| other.request == *request);
+    let share = match equal().count() {
+        // A namespace's own slow work must not stop its takeovers, repairs and checks.
+        0 if request.work <= Work::Check => usize::MAX,
+        0 => EXTENDED_SHARE,
+        // The fuller the server, the smaller the share. So several stalled namespaces still leave room for another.
+        _ => SHARE.min(free),
+    };
+    let has_enough = equal().count() >= limits.operations
+        || equal().filter(|other| !other.is_slow).count() >= limits.prompt
+        || connections(running, |other| other.work == request.work) + request.connections
+            > limits.connections
+        || connections(running, |other| other.namespace == request.namespace) + request.connections > share;
+    // One examination can always run, so that constant takeovers let no proof expire.
+    let is_only_examination =
+        request.work.is_examination() && !running.iter().any(|other| other.request.work.is_examination());
+    let headroom = if is_only_examination { 0 } else { limits.headroom };
+    if has_enough {
+        Decision::Skip
+    } else if request.connections + headroom > free {
+        Decision::Reserve
+    } else if is_only_examination || request.work == Work::Check {
+        // Checks are short, and must stay on time while a repair waits for several connections.
+        Decision::Overtake
+    } else {
+        Decision::Start
+    }
+}

@@ -1,0 +1,153 @@
+//! The waiting and running operations of one server, and its idle sessions.
+
+use std::{
+    any::Any,
+    collections::BTreeMap,
+    marker::PhantomData,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use futures::{FutureExt, future::BoxFuture};
+use parking_lot::Mutex;
+use tokio::{sync::oneshot, task::JoinSet};
+
+use super::policy::{BUDGET, Decision, Request, Running, connections, decide};
+
+#[derive(Default)]
+pub(super) struct Scheduler {
+    state: Mutex<State>,
+    /// IDs rise, so they also order the waiting operations and the idle sessions by age.
+    next_id: AtomicU64,
+}
+
+#[derive(Default)]
+struct State {
+    /// None is empty. The one that was served last comes last, so namespaces take turns.
+    queues: Vec<(Request, BTreeMap<u64, oneshot::Sender<()>>)>,
+    running: Vec<Running>,
+    idle: BTreeMap<u64, Box<dyn Any + Send>>,
+}
+
+impl State {
+    /// Starts the operations that may start, and closes the idle sessions whose connections they need.
+    fn dispatch(&mut self) {
+        self.queues.retain(|(_, waiting)| !waiting.is_empty());
+        while let Some(index) = self.next_queue() {
+            let (request, mut waiting) = self.queues.remove(index);
+            if let Some((id, start)) = waiting.pop_first() {
+                self.running.push(Running { id, request: request.clone(), is_slow: false });
+                // An operation that was cancelled meanwhile is removed when its turn is dropped.
+                start.send(()).unwrap_or_default();
+            }
+            if !waiting.is_empty() {
+                self.queues.push((request, waiting));
+            }
+        }
+        while self.idle.len() > BUDGET.saturating_sub(connections(&self.running, |_| true)) {
+            self.idle.pop_first();
+        }
+    }
+
+    fn next_queue(&mut self) -> Option<usize> {
+        self.queues.sort_by_key(|(request, _)| request.work.rank());
+        let mut is_reserved = false;
+        self.queues.iter().position(|(request, _)| {
+            let decision = decide(request, &self.running);
+            is_reserved |= decision == Decision::Reserve;
+            decision == Decision::Overtake || decision == Decision::Start && !is_reserved
+        })
+    }
+}
+
+impl Scheduler {
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        let mut state = self.state.lock();
+        change(&mut state);
+        state.dispatch();
+    }
+
+    pub(super) async fn enter(self: &Arc<Self>, request: Request) -> Turn {
+        let (id, slow_after) = (self.next_id.fetch_add(1, Ordering::Relaxed), request.work.slow_after());
+        // Created first, so that a cancelled operation leaves its queue.
+        let mut turn = Turn { scheduler: Arc::clone(self), id, timer: JoinSet::new() };
+        let (start, started) = oneshot::channel();
+        self.update(|state| match state.queues.iter_mut().find(|(other, _)| *other == request) {
+            Some((_, waiting)) => waiting.extend([(id, start)]),
+            None => state.queues.push((request, BTreeMap::from([(id, start)]))),
+        });
+        // It cannot fail, because only dropping the turn removes the sender unused.
+        started.await.unwrap_or_default();
+        let (scheduler, slow) = (Arc::clone(self), tokio::time::sleep(slow_after));
+        turn.timer.spawn(async move {
+            slow.await;
+            scheduler
+                .update(|state| state.running.iter_mut().for_each(|other| other.is_slow |= other.id == id));
+        });
+        turn
+    }
+
+    pub(super) fn is_waiting(&self, request: &Request) -> bool {
+        self.state.lock().queues.iter().any(|(other, _)| other == request)
+    }
+
+    pub(super) fn keep<T: Send + 'static>(self: Arc<Self>, session: T) -> Idle<T> {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        self.update(|state| drop(state.idle.insert(id, Box::new(session))));
+        Idle { scheduler: self, id, session: PhantomData }
+    }
+}
+
+/// The connections that an operation may open, until this is dropped. Never wait for a turn while holding another.
+pub struct Turn {
+    scheduler: Arc<Scheduler>,
+    id: u64,
+    /// Marks the operation as slow.
+    timer: JoinSet<()>,
+}
+
+impl Turn {
+    /// Returns `operation` unstarted, and keeps the turn until it has ended or is dropped.
+    pub fn during<'a, T>(self, operation: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
+        async move {
+            let _turn = self;
+            operation.await
+        }
+        .boxed()
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        self.scheduler.update(|state| {
+            state.running.retain(|other| other.id != self.id);
+            for (_, waiting) in &mut state.queues {
+                waiting.remove(&self.id);
+            }
+        });
+    }
+}
+
+/// An open session without work, which only this handle can take back. It closes when the handle is dropped, or when
+/// an operation needs its connection.
+pub struct Idle<T> {
+    scheduler: Arc<Scheduler>,
+    id: u64,
+    session: PhantomData<fn() -> T>,
+}
+
+impl<T: 'static> Idle<T> {
+    /// Returns the session, unless it has given way. From now on it counts as a connection of the caller's turn.
+    pub fn take(self) -> Option<T> {
+        let session = self.scheduler.state.lock().idle.remove(&self.id)?;
+        session.downcast().ok().map(|session| *session)
+    }
+}
+
+impl<T> Drop for Idle<T> {
+    fn drop(&mut self) {
+        self.scheduler.state.lock().idle.remove(&self.id);
+    }
+}

@@ -1,0 +1,145 @@
+//! Finds the scheduler of the server that a namespace's connection settings lead to.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::{
+    net::lookup_host,
+    time::{Instant, sleep, timeout},
+};
+
+use super::{
+    policy::{Request, Work},
+    queues::{Idle, Scheduler, Turn},
+};
+use crate::{access::Connector, recent::RecentReads, weak_map::WeakMap};
+
+/// After this time, a host name stands for its address.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a read waits for the examinations in the queue.
+const BATCH_TIME: Duration = Duration::from_secs(2);
+
+/// A scheduler under one of its server's names. The name is forgotten when no tenant holds this any more.
+type Named = Arc<Arc<Scheduler>>;
+
+/// The schedulers of one operator, by the addresses and identities of their servers.
+#[derive(Clone, Default)]
+pub struct Schedulers(Arc<WeakMap<String, Arc<Scheduler>>>);
+
+/// What the scheduler must know about a kind of server.
+#[derive(Clone, Copy)]
+pub struct Driver {
+    /// The most connections that an operation has open at once. It reserves them together, so that no operations
+    /// wait for each other's.
+    pub connections: fn(Work) -> usize,
+    /// Reads the server's `host:port`. `None` if the settings cannot be read, which the operation then reports.
+    pub address: fn(&Connector) -> BoxFuture<'_, Option<String>>,
+}
+
+/// One namespace's use of a server, with one set of connection settings.
+pub struct Tenant {
+    pub access: Connector,
+    namespace: Arc<str>,
+    driver: Driver,
+    schedulers: Schedulers,
+    location: Mutex<Location>,
+    first_address: RecentReads<(), ()>,
+}
+
+/// Without an address, the tenant has a scheduler of its own, and none of its operations can connect.
+#[derive(Default)]
+struct Location {
+    address: Option<String>,
+    by_address: Named,
+    by_identity: Option<Named>,
+}
+
+impl Location {
+    fn scheduler(&self) -> Arc<Scheduler> {
+        Arc::clone(&**self.by_identity.as_ref().unwrap_or(&self.by_address))
+    }
+}
+
+impl Tenant {
+    pub fn new(access: Connector, namespace: &str, driver: Driver, schedulers: &Schedulers) -> Self {
+        Self {
+            access,
+            namespace: namespace.into(),
+            driver,
+            schedulers: schedulers.clone(),
+            location: Mutex::default(),
+            first_address: RecentReads::default(),
+        }
+    }
+
+    fn scheduler(&self) -> Arc<Scheduler> {
+        self.location.lock().scheduler()
+    }
+
+    fn request(&self, work: Work) -> Request {
+        Request { namespace: Arc::clone(&self.namespace), work, connections: (self.driver.connections)(work) }
+    }
+
+    /// Waits until an operation may connect. The wait can be long, so it must read its settings only afterwards.
+    pub async fn enter(&self, work: Work) -> Turn {
+        if self.location.lock().address.is_none() {
+            let locate = async {
+                if let Some(address) = (self.driver.address)(&self.access).await {
+                    self.locate(&address).await;
+                }
+            };
+            // Boxed, so that the operations in the queue stay small.
+            Box::pin(self.first_address.get((), Instant::now(), locate)).await;
+        }
+        loop {
+            let scheduler = self.scheduler();
+            let turn = scheduler.enter(self.request(work)).await;
+            if Arc::ptr_eq(&scheduler, &self.scheduler()) {
+                return turn;
+            }
+        }
+    }
+
+    /// Records the `host:port` that an operation is about to connect to. Host names with one IP address have one scheduler.
+    pub async fn locate(&self, address: &str) {
+        if self.location.lock().address.as_deref() == Some(address) {
+            return;
+        }
+        let found =
+            timeout(LOOKUP_TIMEOUT, lookup_host(address)).await.ok().and_then(|found| found.ok()?.min());
+        let name = found.map_or_else(|| address.to_owned(), |found| found.to_string());
+        let by_address = self.schedulers.0.get_or_default(format!("address {name}"));
+        *self.location.lock() = Location { address: Some(address.to_owned()), by_address, by_identity: None };
+    }
+
+    /// Records how the server has identified itself. That joins addresses that lead to it through different proxies. A
+    /// server that has restarted or failed over keeps its scheduler.
+    pub fn identify(&self, identity: &str) {
+        let mut location = self.location.lock();
+        let current = || Arc::new(location.scheduler());
+        location.by_identity =
+            Some(self.schedulers.0.get_or_insert_with(format!("identity {identity}"), current));
+    }
+
+    /// Keeps a session open without work, for as long as the budget has room for it. Call it before the turn ends.
+    pub fn keep<T: Send + 'static>(&self, session: T) -> Idle<T> {
+        self.scheduler().keep(session)
+    }
+
+    /// Whether an operation of this namespace waits for its turn.
+    pub fn has_backlog(&self, work: Work) -> bool {
+        self.scheduler().is_waiting(&self.request(work))
+    }
+
+    /// Waits briefly for the namespace's queued examinations. Each is followed by a read of the permissions, and one
+    /// read can serve all.
+    pub async fn pass_examinations(&self) {
+        let deadline = Instant::now() + BATCH_TIME;
+        while Instant::now() < deadline
+            && (self.has_backlog(Work::UrgentExamination) || self.has_backlog(Work::RoutineExamination))
+        {
+            sleep(BATCH_TIME / 20).await;
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! The scheduler's promises, under paused time. No test opens a connection.
+
+use std::{
+    cell::{Cell, RefCell},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::{
+    FutureExt,
+    future::{join, join_all},
+    poll,
+};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    Driver, Schedulers, Tenant, Turn,
+    Work::{
+        self, BlockedTakeover, Check, Installation, Read, Repair, RoutineExamination, Takeover,
+        UrgentExamination,
+    },
+    policy::BUDGET,
+};
+use crate::{
+    ConnectionSource, ExamineRequest, Urgency,
+    resolve::{ChannelBinding, ServerAddress},
+};
+
+const SERVER: &str = "127.0.0.1:1";
+const ALL: [Work; 8] =
+    [Takeover, Repair, Check, BlockedTakeover, Installation, Read, UrgentExamination, RoutineExamination];
+
+const DRIVER: Driver = Driver {
+    connections: |work| if matches!(work, Repair | UrgentExamination | RoutineExamination) { 3 } else { 1 },
+    address: |access| {
+        Box::pin(async {
+            match access.resolve(ChannelBinding::Supported).await.ok()?.address {
+                ServerAddress::Url(url) => Some(url),
+                ServerAddress::Host(..) => None,
+            }
+        })
+    },
+};
+
+fn tenant(schedulers: &Schedulers, namespace: &str, address: &str) -> Tenant {
+    let source = ConnectionSource::Given { url: address.to_owned(), authorities: None };
+    Tenant::new(source.into(), namespace, DRIVER, schedulers)
+}
+
+/// Namespaces on one server.
+fn tenants(count: usize) -> Vec<Tenant> {
+    let schedulers = Schedulers::default();
+    (0..count).map(|n| tenant(&schedulers, &format!("team-{n}"), SERVER)).collect()
+}
+
+/// Runs an operation, and returns how long it waited.
+async fn run(tenant: &Tenant, work: Work, milliseconds: u64) -> Duration {
+    let requested = Instant::now();
+    let _turn = tenant.enter(work).await;
+    let waited = requested.elapsed();
+    sleep(Duration::from_millis(milliseconds)).await;
+    waited
+}
+
+/// Keeps a queue full of operations of one duration.
+async fn flood(tenant: &Tenant, work: Work, milliseconds: u64) {
+    let repeat = async |_| {
+        loop {
+            run(tenant, work, milliseconds).await;
+        }
+    };
+    join_all((0..10).map(repeat)).await;
+}
+
+/// Runs `work` once `load` has been running for 20 s.
+async fn beside<T>(load: impl Future, work: impl Future<Output = T>) -> T {
+    tokio::select! {
+        _ = load => panic!("the load has ended"),
+        result = sleep(Duration::from_secs(20)).then(|()| timeout(Duration::from_mins(5), work)) => result.unwrap(),
+    }
+}
+
+/// Takes the whole budget, with one connection for each of 20 namespaces.
+async fn fill(tenants: &[Tenant]) -> Vec<Turn> {
+    let work = |n| if n < 16 { Takeover } else { Check };
+    join_all(tenants[..BUDGET].iter().enumerate().map(|(n, tenant)| tenant.enter(work(n)))).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_work_ends_and_never_exceeds_the_budget_with_its_idle_sessions() {
+    let tenants = tenants(40);
+    // Each idle session holds a reference.
+    let (session, reserved, peak, idle) =
+        (Arc::new(()), Cell::new(0), Cell::new(0), RefCell::new(Vec::new()));
+    let operation = async |n: usize| {
+        let (tenant, work) = (&tenants[n % 40], ALL[n / 40 % 8]);
+        sleep(Duration::from_millis((n * 7_919 % 3_000) as u64)).await;
+        // Some give up in the queue.
+        let Ok(_turn) =
+            timeout(Duration::from_secs(if n.is_multiple_of(7) { 1 } else { 3_600 }), tenant.enter(work))
+                .await
+        else {
+            return n.is_multiple_of(7);
+        };
+        reserved.set(reserved.get() + (DRIVER.connections)(work));
+        peak.set(peak.get().max(reserved.get() + Arc::strong_count(&session) - 1));
+        sleep(Duration::from_millis((n * 104_729 % 900) as u64)).await;
+        reserved.set(reserved.get() - (DRIVER.connections)(work));
+        idle.borrow_mut().push(tenant.keep(Arc::clone(&session)));
+        true
+    };
+    assert!(join_all((0..960).map(operation)).await.into_iter().all(|has_ended| has_ended));
+    assert_eq!(peak.get(), BUDGET);
+    assert_eq!(fill(&tenants).now_or_never().map(|turns| turns.len()), Some(BUDGET), "no turn has leaked");
+}
+
+#[tokio::test(start_paused = true)]
+async fn takeovers_and_repairs_go_first() {
+    let (tenants, order) = (tenants(30), RefCell::new(Vec::new()));
+    let mut turns = fill(&tenants).await;
+    let wait = async |(tenant, work): (&Tenant, Work)| {
+        let turn = tenant.enter(work).await;
+        order.borrow_mut().push(work);
+        turn
+    };
+    let requests =
+        tenants[BUDGET..].iter().zip([RoutineExamination, Read, BlockedTakeover, Repair, Takeover]);
+    let release = async {
+        while !turns.is_empty() {
+            sleep(Duration::from_secs(1)).await;
+            turns.remove(0);
+        }
+    };
+    join(join_all(requests.map(wait)), release).await;
+    assert_eq!(*order.borrow(), [Takeover, Repair, BlockedTakeover, Read, RoutineExamination]);
+
+    let repair = ExamineRequest { repair: true, ..ExamineRequest::default() };
+    assert_eq!(Work::examination(&repair, Urgency::Routine), Repair);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_operations_let_others_start_up_to_a_limit() {
+    let tenants = tenants(1);
+    let waits =
+        join_all([10, 2_000, 10, 2_000, 10].map(|time| run(&tenants[0], RoutineExamination, time))).await;
+    assert_eq!(waits, [0, 10, 510, 520, 2_010].map(Duration::from_millis));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_in_which_everything_hangs_delays_no_other() {
+    let tenants = tenants(2);
+    let load = join_all(ALL.map(|work| flood(&tenants[0], work, 5_000 + 100 * work as u64)));
+    let each_kind = async {
+        for work in ALL.into_iter().cycle().take(80) {
+            assert_eq!(run(&tenants[1], work, 700).await, Duration::ZERO, "{work:?}");
+        }
+    };
+    beside(load, each_kind).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_namespaces_with_stalled_owners_delay_no_takeover_and_take_turns() {
+    let tenants = tenants(7);
+    let load = join_all(tenants[1..].iter().map(|tenant| flood(tenant, BlockedTakeover, 1_000)));
+    let work = [Takeover, Repair, Check, RoutineExamination, BlockedTakeover];
+    let waits = beside(load, join_all(work.map(|work| run(&tenants[0], work, 10)))).await;
+    assert_eq!(waits[..4], [Duration::ZERO; 4]);
+    assert!(waits[4] <= Duration::from_secs(2), "{waits:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn forty_namespaces_are_checked_on_time_and_examined_behind_any_backlog() {
+    let tenants = tenants(40);
+    let floods = |tenant| [Takeover, UrgentExamination].map(|work| flood(tenant, work, 1_000));
+    let load = join_all(
+        tenants[..2]
+            .iter()
+            .flat_map(floods)
+            .chain(tenants.iter().map(|tenant| flood(tenant, UrgentExamination, 900))),
+    );
+    let check = async |tenant| {
+        for _ in 0..6 {
+            let (waited, ()) = join(run(tenant, Check, 200), sleep(Duration::from_secs(10))).await;
+            assert!(waited < Duration::from_secs(3), "{waited:?}");
+        }
+    };
+    let routine = run(&tenants[39], RoutineExamination, 10);
+    let (_, waited) = beside(load, join(join_all(tenants.iter().map(check)), routine)).await;
+    assert!(waited < Duration::from_mins(1), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_oldest_idle_session_gives_way_only_when_its_connection_is_needed() {
+    let tenants = tenants(2);
+    drop(tenants[0].enter(Check).await);
+    let idle: Vec<_> = (0..BUDGET - 1).map(|n| tenants[0].keep(n)).collect();
+    assert_eq!(run(&tenants[1], Repair, 10).await, Duration::ZERO);
+    assert_eq!(
+        idle.into_iter().filter_map(super::Idle::take).collect::<Vec<_>>(),
+        (2..BUDGET - 1).collect::<Vec<_>>()
+    );
+}
+
+/// With real time, because a host name is resolved on another thread.
+#[tokio::test]
+async fn a_server_has_one_budget_under_all_its_names() {
+    let schedulers = Schedulers::default();
+    let local = tokio::net::lookup_host("localhost:1").await.unwrap().min().unwrap().to_string();
+    let tenants: Vec<_> = (0..BUDGET).map(|n| tenant(&schedulers, &format!("team-{n}"), &local)).collect();
+    let _turns = fill(&tenants).await;
+    let must_wait = |tenant: &Tenant| tenant.enter(Takeover).now_or_never().is_none();
+
+    let by_name = tenant(&schedulers, "other", "localhost:1");
+    by_name.locate("localhost:1").await;
+    assert!(must_wait(&by_name));
+
+    let proxied = tenant(&schedulers, "other", "127.0.0.1:2");
+    let first = proxied.enter(Read).await;
+    let mut second = Box::pin(proxied.enter(Read));
+    assert!(poll!(&mut second).is_pending());
+    tenants[0].identify("first start");
+    proxied.identify("first start");
+    drop(first);
+    assert!(poll!(&mut second).is_pending(), "it has moved to the full server's queue");
+    assert!(by_name.has_backlog(Read));
+
+    proxied.identify("second start");
+    assert!(must_wait(&proxied), "a restart gives no new budget");
+    proxied.locate("127.0.0.1:3").await;
+    assert!(!must_wait(&proxied), "the Secret names another server");
+}
