@@ -9,7 +9,9 @@ relation as (
     and relpersistence <> 't' and relnamespace not in (table copy)),
 version(object, xmin) as (
   select oid, xmin from relation
-  union all select attrelid, xmin from pg_attribute where attacl is not null and attrelid in (select oid from relation where relkind <> 'S')
+  -- OFFSET makes it use the index. Most rows belong to sequences or system columns, which no privilege lets a role write.
+  union all select r.oid, a.xmin from relation r,
+    lateral (select xmin from pg_attribute where attrelid = r.oid and attnum > 0 and attacl is not null offset 0) a where r.relkind <> 'S'
   union all select oid, xmin from pg_namespace where nspname !~ '^pg_' and oid not in (table copy)
   union all select oid, xmin from pg_proc
     where pronamespace = (select to_regnamespace($1)) or prosecdef or proconfig is not null or proacl is not null or prorettype = 'event_trigger'::regtype

@@ -5,7 +5,8 @@
 -- $4: the text with which the trigger's function ignores errors.
 with schema as (select oid from pg_namespace where nspname = $1),
 function as (
-  select proname, proowner, prosrc from pg_proc where proname = any($2::text[]::name[]) and pronamespace = (table schema) and prosecdef),
+  -- The concatenation decompresses the text once, instead of once for each object.
+  select proname, proowner, prosrc || '' as prosrc from pg_proc where proname = any($2::text[]::name[]) and pronamespace = (table schema) and prosecdef),
 object(oid, name, owner, kind, privileges) as (
   select oid, relname, relowner, case relkind when 'S' then 'SEQUENCE' else 'TABLE' end,
       case relkind when 'S' then '{SELECT,UPDATE}' else '{SELECT,INSERT,UPDATE,DELETE}' end::text[]

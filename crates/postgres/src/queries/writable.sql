@@ -9,9 +9,10 @@ with recursive
       -- The proof of a conditional update creates these for a moment.
       and nspname !~ '^fencedlock_copy_.*_tables$'),
   writable(oid) as (
-    select c.oid from pg_class c join user_schema s on s.oid = c.relnamespace
+    select c.oid from pg_class c
     where case
-      when c.relkind not in ('r', 'p', 'f', 'v', 'm') then false
+      -- First, because testing a privilege loads the table's metadata into the session, and each guard has several tables.
+      when c.relkind not in ('r', 'p', 'f', 'v', 'm') or c.relnamespace not in (select oid from user_schema) then false
       -- The owner of a materialized view may refresh it. Write privileges on it have no effect.
       when c.relkind = 'm' then c.relowner in (select oid from actor)
       when not exists (select from actor a where a.oid = c.relowner or has_table_privilege(a.oid, c.oid, 'DELETE, TRUNCATE')
