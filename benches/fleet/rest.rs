@@ -10,7 +10,7 @@ use fencedlock_lab::bench::{
         Results,
     },
 };
-use fencedlock_test_servers::postgres::Server;
+use fencedlock_test_servers::postgres::{Server, connect};
 
 use crate::{
     fleet::{Fleet, Statuses},
@@ -39,17 +39,20 @@ pub async fn run() {
     operator.until_idle().await;
     // Autovacuum would otherwise process the catalogue rows of the installation during the measurement.
     fleet.vacuum().await;
+    // Likewise, a checkpoint would write its files.
+    connect(&server.url("postgres", "postgres")).await.batch_execute("checkpoint").await.unwrap();
     settled.await;
 
     println!("at rest for {seconds} s, on port {}", server.port);
     let processes = ServerProcesses::of(&server);
     let proofs = || operator.metric("fencedlock_probes_total", &["RaceRefused", "Passed"]);
     let (started, cpu, proofs_before) = (Instant::now(), processes.cpu(), proofs());
-    tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
+    let usage = processes.usage(tokio::time::sleep(Duration::from_secs(seconds as u64))).await;
     let percent = 100.0 * (processes.cpu() - cpu) / started.elapsed().as_secs_f64();
     let mut results = Results::default();
     results.add("fleet_rest_database_cpu_percent", percent, "%", AtMost(8.0));
     results.add("fleet_rest_proofs", proofs() - proofs_before, "proofs", Goal::None);
+    results.add("fleet_rest_sessions_mib", usage.mean_mib, "MiB", AtMost(200.0));
     operator.stop();
     if settings == DEFAULTS {
         results.write();

@@ -65,7 +65,8 @@ pub async fn postgres_connections() {
     let log = fs::read_to_string(server.dir.join("data.log")).unwrap();
     let (mut open, mut peak) = (0, 0);
     for line in log.lines().filter(|line| line.contains(" user=operator")) {
-        open += i32::from(line.contains("connection authorized:")) - i32::from(line.contains("disconnection:"));
+        open +=
+            i32::from(line.contains("connection authorized:")) - i32::from(line.contains("disconnection:"));
         peak = peak.max(open);
     }
     assert!(peak > 0, "the server's log lists no connection of the operator");
@@ -148,7 +149,12 @@ pub async fn repair() {
 }
 
 /// Declares enforcing boundaries, each with a schema and a writer of its own.
-async fn declare_mysql(client: &Client, server: &mysql::Server, count: usize, namespaces: usize) -> Vec<Lock> {
+async fn declare_mysql(
+    client: &Client,
+    server: &mysql::Server,
+    count: usize,
+    namespaces: usize,
+) -> Vec<Lock> {
     for namespace in 0..namespaces {
         create_namespace(client, &format!("team-{namespace}"), "mysql", &server.url("fencedlock")).await;
     }
@@ -163,8 +169,7 @@ async fn declare_mysql(client: &Client, server: &mysql::Server, count: usize, na
     let lock = |n| Lock::new(client, &format!("team-{}", n % namespaces), format!("job{n:04}"));
     let locks: Vec<_> = (0..count).map(lock).collect();
     let declare = |(n, lock)| {
-        let fields =
-            json!({"tables": [{"schema": format!("app{n}"), "name": "t"}], "writerUsers": [format!("job{n}")]});
+        let fields = json!({"tables": [{"schema": format!("app{n}"), "name": "t"}], "writerUsers": [format!("job{n}")]});
         Lock::declare(lock, mysql::boundary("Enforce", fields)["spec"].take())
     };
     stream::iter(locks.iter().enumerate()).for_each_concurrent(16, declare).await;
