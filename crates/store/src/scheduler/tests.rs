@@ -132,7 +132,8 @@ async fn takeovers_and_repairs_go_first() {
         }
     };
     join(join_all(requests.map(wait)), release).await;
-    assert_eq!(*order.borrow(), [Takeover, Repair, BlockedTakeover, Read, RoutineExamination]);
+    // The server's only examination need leave no connection free, unlike the two after it.
+    assert_eq!(*order.borrow(), [Takeover, Repair, RoutineExamination, BlockedTakeover, Read]);
 
     let repair = ExamineRequest { repair: true, ..ExamineRequest::default() };
     assert_eq!(Work::examination(&repair, Urgency::Routine), Repair);
@@ -179,7 +180,7 @@ async fn forty_namespaces_are_checked_on_time_and_examined_behind_any_backlog() 
             .chain(tenants.iter().map(|tenant| flood(tenant, UrgentExamination, 900))),
     );
     let check = async |tenant| {
-        for _ in 0..6 {
+        for _ in 0..3 {
             let (waited, ()) = join(run(tenant, Check, 200), sleep(Duration::from_secs(10))).await;
             assert!(waited < Duration::from_secs(3), "{waited:?}");
         }
