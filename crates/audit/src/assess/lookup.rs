@@ -26,7 +26,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use super::{
     accounts::{Boundaries, FencedAccount, FencedAccounts, Locks},
     coverage::Coverages,
-    read::{BoundaryObject, Declared, LockObject},
+    read::{BoundaryObject, Declared, LockObject, spec_additions},
     shared_tables,
 };
 use crate::baseline::Baseline;
@@ -158,10 +158,11 @@ impl<'a> DeclarationIndex<'a> {
         options: &AuditOptions,
     ) -> Option<BoundaryFencing> {
         let name = (namespace.clone(), boundary.into());
-        let boundary = self.boundaries.get(&name)?.object.as_ref()?;
+        let declared = self.boundaries.get(&name)?;
+        let boundary = declared.object.as_ref()?;
         let facts = boundary::BoundaryVerdictInput {
             spec: &boundary.spec,
-            field_errors: &lock_errors(Some(lock), boundary),
+            field_errors: &lock_errors(Some(lock), boundary, &spec_additions(declared)),
             target_shared: None,
             lock: &lock_facts(Some(lock), boundary, options),
             evidence: &evidence(boundary, self.accounts.0.get(&name), options),
@@ -221,7 +222,7 @@ fn resolve_boundary(
     let Some(boundary) = &declared.object else { return BoundaryLookup::Malformed(first_error(declared)) };
     let account = index.accounts.0.get(&(declared.id.namespace.clone(), declared.id.name.clone()));
     let mut evaluation = evaluate_boundary(
-        boundary,
+        (boundary, &spec_additions(declared)),
         account,
         index.target_shared_with(name, boundary).as_deref(),
         (Some(lock), &lock_facts(Some(lock), boundary, options)),
@@ -262,15 +263,17 @@ pub(super) fn lock_facts(
     LockState::seen_from(&boundary.spec, &lock.spec, lock.status.as_deref().filter(|_| options.is_cluster))
 }
 
-/// The fields of a boundary that its lock does not allow. The audit keeps no additional fields, so only the operator
-/// finds `spec.postgres.transactions` beside tables.
-fn lock_errors(lock: Option<&LockObject>, boundary: &BoundaryObject) -> Vec<FieldError> {
-    let additions = &BoundarySpecAdditions::default();
+/// The fields of a boundary that its lock does not allow.
+fn lock_errors(
+    lock: Option<&LockObject>,
+    boundary: &BoundaryObject,
+    additions: &BoundarySpecAdditions,
+) -> Vec<FieldError> {
     Vec::from_iter(lock.and_then(|lock| transactions::lock_error(&lock.spec, &boundary.spec, additions)))
 }
 
 pub(super) fn evaluate_boundary(
-    boundary: &BoundaryObject,
+    (boundary, additions): (&BoundaryObject, &BoundarySpecAdditions),
     account: Option<&FencedAccount>,
     target_shared: Option<&str>,
     (declared, lock): (Option<&LockObject>, &LockState),
@@ -278,7 +281,7 @@ pub(super) fn evaluate_boundary(
 ) -> boundary::BoundaryEvaluation {
     let facts = boundary::BoundaryVerdictInput {
         spec: &boundary.spec,
-        field_errors: &lock_errors(declared, boundary),
+        field_errors: &lock_errors(declared, boundary, additions),
         target_shared,
         lock,
         evidence: &evidence(boundary, account, options),

@@ -15,8 +15,8 @@ use fencedlock_catalog::findings::{
 };
 use fencedlock_core::{
     api::{
-        FencedLock, FencedLockSpec, FencedLockStatus, GROUP, LockClass, VERSION, WriteBoundary,
-        WriteBoundarySpec, WriteBoundaryStatus, named_lock,
+        BoundarySpecAdditions, CheckedTransactions, FencedLock, FencedLockSpec, FencedLockStatus, GROUP,
+        LockClass, VERSION, WriteBoundary, WriteBoundarySpec, WriteBoundaryStatus, named_lock,
     },
     util::text::{is_dns_label, is_dns_subdomain, shorten},
 };
@@ -82,7 +82,7 @@ pub struct Declared<K> {
     pub place: SourceLocation,
     /// The object, or `None` if it fails validation or deserialization.
     pub object: Option<K>,
-    /// Schema validation errors.
+    /// Schema validation errors. For a valid boundary, the fields that are errors only if its lock has no keys.
     pub errors: Vec<FieldError>,
     /// Findings from parsing and validating the document.
     pub findings: Vec<AuditFinding>,
@@ -152,12 +152,7 @@ pub fn extract(value: &Value, place: &SourceLocation, default_namespace: &Arc<st
             place,
             rules::lock::field_finding,
         )))),
-        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_declaration::<WriteBoundary, _>(
-            value,
-            id,
-            place,
-            rules::boundary::field_finding,
-        )))),
+        "WriteBoundary" => Some(AuditItem::Boundary(Box::new(parse_boundary(value, id, place)))),
         other => {
             invalid(format!("kind: {other:?} is not a kind of {GROUP}; use FencedLock or WriteBoundary"))
         }
@@ -208,6 +203,27 @@ impl From<WriteBoundary> for SpecAndStatus<WriteBoundarySpec, WriteBoundaryStatu
             generation: boundary.metadata.generation,
         }
     }
+}
+
+const POSTGRES_TRANSACTIONS: &str = "spec.postgres.transactions";
+
+/// The released types have no field for `spec.postgres.transactions`, so `errors` keeps it for [`spec_additions`].
+fn parse_boundary(value: &Value, id: ObjectId, place: &SourceLocation) -> Declared<BoundaryObject> {
+    let mut declared =
+        parse_declaration::<WriteBoundary, _>(value, id, place, rules::boundary::field_finding);
+    if declared.object.is_some() && value["spec"]["postgres"]["transactions"].is_object() {
+        let (path, message) = (POSTGRES_TRANSACTIONS.into(), "requires a lock with epochs: Database".into());
+        declared.errors.push(FieldError { path, message });
+    }
+    declared
+}
+
+/// Those additional fields of a valid boundary that the audit keeps.
+pub(super) fn spec_additions(declared: &Declared<BoundaryObject>) -> BoundarySpecAdditions {
+    let is_checked = declared.errors.iter().any(|error| error.path == POSTGRES_TRANSACTIONS);
+    let mut additions = BoundarySpecAdditions::default();
+    additions.postgres.transactions = is_checked.then(CheckedTransactions::default);
+    additions
 }
 
 fn parse_declaration<K: DeserializeOwned, O: From<K>>(

@@ -16,7 +16,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::{
     details::{EvaluatedBoundary, Ownership, summarize_boundaries},
     lookup::{AuditOptions, DeclarationIndex, LookupKey, evaluate_boundary, first_error, lock_facts},
-    read::{BoundaryObject, Declared, LockObject},
+    read::{BoundaryObject, Declared, LockObject, spec_additions},
     shared_tables::ineffective_fields,
 };
 use crate::{inventory::DetectedLock, rules};
@@ -325,7 +325,7 @@ pub(super) fn assess_boundary(
         let account = index.accounts.0.get(name);
         own_findings.extend(account.iter().flat_map(|account| account.findings.iter().cloned()));
         let evaluation = evaluate_boundary(
-            boundary,
+            (boundary, &spec_additions(declared)),
             account,
             index.target_shared_with(name, boundary).as_deref(),
             (parsed_lock, &side),

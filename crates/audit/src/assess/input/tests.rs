@@ -393,7 +393,15 @@ fn checked_transactions_need_an_acceptance_and_a_lock_with_keys() {
         boundary
     };
     let lease = lock(&json!({"lease": {"name": "a"}}), &["b"]);
+    let with_tables =
+        || database("b", "a", json!({"transactions": {}, "tables": [{"schema": "public", "name": "t"}]}));
     for (objects, verdict, expected) in [
+        ([keyed_lock(&["b"]), with_tables()], Verdict::Unproven, "not proven yet"),
+        (
+            [lease.clone(), with_tables()],
+            Verdict::Invalid,
+            "spec.postgres.transactions: requires epochs: Database",
+        ),
         ([keyed_lock(&["b"]), checked()], Verdict::Unproven, "UnclaimedWritesPass: only the transactions"),
         ([keyed_lock(&["b"]), accepted()], Verdict::Unproven, "not proven yet"),
         ([lease, accepted()], Verdict::Invalid, "spec.postgres.transactions: requires epochs: Database"),
