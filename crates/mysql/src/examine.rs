@@ -389,7 +389,7 @@ impl Examiner<'_> {
             return Err(Error::refused(format!("the proof waits for {transaction}")));
         }
         if !context.template.has_tables {
-            checked::require_no_standby_transaction(session).await?;
+            checked::require_no_standby_transaction(session, &context.template).await?;
         }
         activate::await_replica(session, &context.template).await?;
         let answers = self.report.answers.insert(ProbeResults::default());

@@ -7,7 +7,7 @@ use fencedlock_store::{
 
 use super::{
     bypass::{BUILT_IN_USERS, GUARD_CONTROL, TABLE_DDL, WRITES},
-    coverage::BASE_TABLES,
+    coverage::{SYSTEM_SCHEMAS, base_tables},
 };
 use crate::connection::{
     error::Error,
@@ -16,9 +16,6 @@ use crate::connection::{
     session::{Row, Session},
     url,
 };
-
-const NAMED_SCHEMA: &str = "select database() from dual where database() not in ('information_schema', \
-    'performance_schema', 'mysql', 'sys', 'fencedlock')";
 
 pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let session = &mut Session::connect(url::options(&access.clone().into()).await?).await?;
@@ -53,10 +50,11 @@ pub async fn read(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
         let (owners, writers) = (holders(&table, &TABLE_DDL), holders(&table, &changes));
         Table { schema: table.schema, name: table.name, owners, writers, trigger_grantees: Vec::new() }
     };
-    let tables = session.list(BASE_TABLES).await?.complete()?.iter().map(table).collect();
+    let tables = session.list(&base_tables()).await?.complete()?.iter().map(table).collect();
     let administrators =
         roles.iter().filter(|role| role.can_login && role.is_administrator && !is_built_in(&role.name));
     let administrators = administrators.map(|role| role.name.clone()).collect();
-    let named_schema = session.query(NAMED_SCHEMA).await?.first().map(|row| row.text(0));
+    let in_url = format!("select database() from dual where database() not in {SYSTEM_SCHEMAS}");
+    let named_schema = session.query(&in_url).await?.first().map(|row| row.text(0));
     Ok(Catalogue { tables, roles, administrators, readers: Vec::new(), named_schema })
 }

@@ -27,14 +27,22 @@ use crate::{
     },
 };
 
-pub(crate) const BASE_TABLES: &str = "select table_schema, table_name from information_schema.tables where \
-    table_type not in ('VIEW', 'SYSTEM VIEW', 'SEQUENCE') and table_schema not in ('information_schema', \
-    'performance_schema', 'mysql', 'sys', 'fencedlock')";
+/// The schemas that have no table of an application, as a list in SQL.
+pub(super) const SYSTEM_SCHEMAS: &str =
+    "('information_schema', 'performance_schema', 'mysql', 'sys', 'fencedlock')";
 const VIEWS: &str = "select table_schema, table_name from information_schema.views where \
     is_updatable = 'YES' and table_schema not in ('mysql', 'sys')";
 
 /// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
 const BATCH_TIME: Duration = Duration::from_secs(2);
+
+/// The query for the applications' tables.
+pub(super) fn base_tables() -> String {
+    format!(
+        "select table_schema, table_name from information_schema.tables where table_type not in ('VIEW', 'SYSTEM \
+         VIEW', 'SEQUENCE') and table_schema not in {SYSTEM_SCHEMAS}"
+    )
+}
 
 /// The objects that a user could write through.
 struct Candidates {
@@ -124,7 +132,7 @@ impl Candidates {
     async fn read(session: &mut Session, conditions: &[String]) -> Result<Self> {
         let mut relations = Vec::new();
         for condition in conditions {
-            for query in [BASE_TABLES, VIEWS] {
+            for query in [base_tables().as_str(), VIEWS] {
                 let rows = session.list(&format!("{query} and {condition}")).await?.complete()?;
                 relations.extend(rows.iter().map(|row| QualifiedName::new(row.text(0), row.text(1))));
             }

@@ -75,14 +75,14 @@ async fn change(session: &mut Session, statement: &str) -> Result<()> {
 
 /// Fails while a transaction is open that entered while the server was read-only. It has no lock on its key, because
 /// that would hold up replication, and it can write after a promotion. It has locked the row of `check_marks` instead,
-/// for which takes wait too.
-pub(crate) async fn require_no_standby_transaction(session: &mut Session) -> Result<()> {
+/// for which checked takes in mode Enforce wait too.
+pub(crate) async fn require_no_standby_transaction(session: &mut Session, template: &Template) -> Result<()> {
     let lock = format!("insert into {SCHEMA}.check_marks values (1) on duplicate key update id = 1");
-    if blockers::attempt(session, &lock).await? {
+    if blockers::attempt(session, &template.with_defects(&lock)).await? {
         return Ok(());
     }
     Err(Error::refused(
-        "the proof and all takes wait for a checked transaction that began while this server was read-only: end it, or restart the \
-         workers",
+        "the proof waits for a checked transaction that began while this server was read-only, and so do the takes of \
+         locks with checked transactions in mode Enforce: end it, or restart the workers",
     ))
 }

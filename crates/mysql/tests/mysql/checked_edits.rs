@@ -115,6 +115,19 @@ async fn an_unfinished_edit_leaves_the_earlier_check_in_force() {
 }
 
 #[tokio::test]
+async fn an_open_checked_transaction_does_not_keep_the_triggers_from_observing() {
+    let server = Server::new();
+    prove(&backend(&server, Level::Both)).await;
+    let (mut open, mut worker) = (server.session("worker").await, server.session("worker").await);
+    let claim = open.take_checked("k").await.unwrap();
+    assert_eq!([open.begin_checked(&claim).await, worker.code(INSERT).await], [OK, NO_CLAIM]);
+    let observing = keyed(&server, &boundary("Observe", json!({"transactions": {}})));
+    let error = observing.report(&known()).await.unwrap_err().to_string();
+    assert!(error.contains("while a checked transaction is open"), "{error}");
+    assert_eq!(worker.code(INSERT).await, OK);
+}
+
+#[tokio::test]
 async fn a_lease_replaces_the_checks_only_with_triggers() {
     let server = Server::new();
     prove(&server.checking("Enforce")).await;

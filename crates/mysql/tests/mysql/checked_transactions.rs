@@ -283,8 +283,12 @@ async fn a_replica_neither_refuses_the_owner_nor_waits_for_its_transactions() {
     assert_eq!(taker.take_checked("k").await, Err(LOCK_WAIT_TIMEOUT));
     // The twin: a take that does not wait for it.
     let impatient = promoted.clone().with_defect("c.id = 1 for update", "c.id = 2 for update");
-    drop(impatient.report(&ExamineRequest { repair: true, ..known() }).await);
+    let error = impatient.report(&ExamineRequest { repair: true, ..known() }).await.unwrap_err().to_string();
+    assert!(error.contains("began while this server was read-only"), "{error}");
     taker.take_checked("k").await.unwrap();
+    // The other twin: a proof that does not wait for it either, although its stale write lands.
+    let lock = "insert into fencedlock.check_marks values (1) on duplicate key update id = 1";
+    prove(&impatient.with_defect(lock, "do 0")).await;
     assert_eq!(reader.code(&format!("{INSERT}; commit")).await, OK);
     assert!(is_proven(&promoted.report(&ExamineRequest { repair: true, ..known() }).await.unwrap()));
 }

@@ -10,14 +10,12 @@ use super::{
     installed::{FenceRecord, InstalledGuard},
     layout::Checks,
     names::SWEEP,
-    template::GuardTemplate,
+    template::{CHECKED_SWEEP_BATCH, GuardTemplate},
 };
 use crate::Session;
 
 /// The number of fences that one transaction deletes. A take of one of them waits for its commit.
 const SWEEP_BATCH: i32 = 2_000;
-/// The number of checked claims that `sweep` deletes at most. It would read a larger batch in vain.
-const CHECKED_SWEEP_BATCH: i32 = 128;
 /// The time after which one examination leaves the remaining expired fences to the next.
 const SWEEP_BUDGET: Duration = Duration::from_secs(5);
 
@@ -28,13 +26,21 @@ pub(crate) async fn sweep(
     retention: Duration,
 ) -> Result<(), StoreError> {
     let sql = format!("select {}(make_interval(secs => $1), $2)", template.names.object(SWEEP));
-    let batch = if template.layout.checks == Checks::Triggers { SWEEP_BATCH } else { CHECKED_SWEEP_BATCH };
+    let batch = sweep_batch(template.layout.checks);
     let started = Instant::now();
     loop {
         let deleted: i64 = session.query_one(&sql, &[&retention.as_secs_f64(), &batch]).await?.get(0);
         if deleted == 0 || started.elapsed() > SWEEP_BUDGET {
             return Ok(());
         }
+    }
+}
+
+/// With checked claims, `sweep` would read a larger batch in vain.
+const fn sweep_batch(checks: Checks) -> i32 {
+    match checks {
+        Checks::Triggers => SWEEP_BATCH,
+        Checks::Both | Checks::Transactions => CHECKED_SWEEP_BATCH,
     }
 }
 
@@ -88,4 +94,16 @@ pub(crate) fn require_key_columns(
              an enforcing guard, writes with a claim are failing", table.name);
         error(table.spec_index, problem)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sweep_reads_no_more_checked_claims_than_it_can_delete() {
+        let batches = [Checks::Triggers, Checks::Both, Checks::Transactions].map(sweep_batch);
+        // The limit is part of installed guards, so a change of it replaces them.
+        assert_eq!(batches, [SWEEP_BATCH, 128, 128]);
+    }
 }

@@ -18,6 +18,9 @@ use super::{
     },
 };
 
+/// The number of checked claims that one call of `sweep` deletes at most.
+pub(super) const CHECKED_SWEEP_BATCH: i32 = 128;
+
 /// The source of a guard's epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Epochs {
@@ -184,6 +187,7 @@ impl GuardTemplate {
             ("@by_lock@", hash([include_str!("../sql/by_lock.sql")])[..8].to_owned()),
             ("@no_owner@", escape_literal(NO_OWNER)),
             ("@slots@", SLOTS.to_string()),
+            ("@checked_sweep_batch@", CHECKED_SWEEP_BATCH.to_string()),
             ("@slot_prefix@", escape_literal(&self.names.slot_prefix())),
         ];
         let mut values = self.name_placeholders();

@@ -77,6 +77,27 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
 }
 
 #[test]
+fn the_advice_for_a_server_without_tls_names_the_setting_of_its_login() {
+    let url = json!({"connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "transactions": {}});
+    for (mut spec, expected) in [
+        (json!({"type": "Postgres", "postgres": url}), "set sslmode to disable"),
+        (json!({"type": "MySQL", "mysql": url}), "set ssl-mode to DISABLED"),
+        (
+            json!({"type": "MySQL", "mysql": {"transactions": {}}, "connection": {"secretName": "db"}}),
+            "set sslmode to disable",
+        ),
+    ] {
+        spec["lockRef"] = json!({"name": "a"});
+        let status = json!({"verdict": "Unproven", "reason": "Inconclusive"});
+        let boundary =
+            serde_json::from_value(json!({"metadata": {}, "spec": spec, "status": status})).unwrap();
+        let found = [Finding::failed_check("no TLS", Some(SetupFault::TlsNotOffered))];
+        let all = problems(&boundary, &found, &Checks::default());
+        assert!(all[0].message.contains(expected), "{all:?}");
+    }
+}
+
+#[test]
 fn a_timeout_is_a_problem_only_without_a_proof() {
     // The words of a message decide nothing.
     let timeout = [Finding::failed_check("no response to the TLS handshake within 5s", None)];

@@ -29,7 +29,7 @@ cases! {
     a_rollback_to_a_savepoint_needs_another_entry => "claim FL002";
     a_failed_cursor_keeps_the_lock => "waits ok claim";
     a_sweep_skips_a_key_in_use => "1 waits ok claim", [SWEEP_IGNORES_LOCK] => "2 passes ok claim";
-    a_sweep_takes_few_locks => "128 72", [("locks <= 128", "true")] => "200 0";
+    a_sweep_takes_few_locks => "128 72", [("locks <= @checked_sweep_batch@", "true")] => "200 0";
     a_recovery_ends_open_transactions => "terminated FL002 claim",
         [("  lock table only @schema@.@keys@ in row share mode;\n  is_locked", "  is_locked")] => "ok FL002 claim";
     a_read_only_transaction_is_checked => "ok FL002 ok FL002 ok FL002";
