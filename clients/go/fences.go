@@ -70,7 +70,12 @@ func NewWithChecker(query Query, check transaction.Checker) *Fences {
 //
 // If the lock cannot be released, Hold returns the lock's error only if work succeeded and a transaction that it used is still open: roll that back.
 func (f *Fences) Hold(ctx context.Context, name, key string, lock Lock, work func(context.Context) error) error {
-	ctx, release, err := f.Acquire(ctx, name, key, lock)
+	return f.HoldKeys(ctx, name, []string{key}, lock, work)
+}
+
+// HoldKeys is like Hold, for a lock that locks several keys at once. Each statement carries the claims of all of them.
+func (f *Fences) HoldKeys(ctx context.Context, name string, keys []string, lock Lock, work func(context.Context) error) error {
+	ctx, release, err := f.AcquireKeys(ctx, name, keys, lock)
 	if err != nil {
 		return err
 	}
@@ -87,39 +92,56 @@ func (f *Fences) Hold(ctx context.Context, name, key string, lock Lock, work fun
 //
 // release takes the work's error, and replaces it with what Hold would return. With nil, it only logs. Calling it again does nothing.
 func (f *Fences) Acquire(ctx context.Context, name, key string, lock Lock) (held context.Context, release func(*error), err error) {
-	return f.acquire(ctx, name, key, lock.Acquire, lock.Release, func() (string, error) {
+	return f.AcquireKeys(ctx, name, []string{key}, lock)
+}
+
+// AcquireKeys is like Acquire, for a lock that locks several keys at once.
+func (f *Fences) AcquireKeys(ctx context.Context, name string, keys []string, lock Lock) (held context.Context, release func(*error), err error) {
+	return f.acquire(ctx, name, keys, lock.Acquire, lock.Release, func(missing []string) ([]string, error) {
 		// Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
 		ticket, err := f.query(ctx, postgres.Ticket, name)
 		for err == nil {
 			if err = lock.Acquire(ctx); err != nil {
 				break
 			}
-			var claim string
-			if claim, ticket, err = f.takeWhileOwned(ctx, name, key, ticket, lock); claim != "" {
-				return claim, nil
+			var claims []string
+			if claims, ticket, err = f.takeWhileOwned(ctx, name, missing, ticket, lock); claims != nil {
+				return claims, nil
 			}
 			_ = releaseLock(ctx, lock.Release)
 		}
-		return "", err
+		return nil, err
 	})
 }
 
-// takeWhileOwned returns the claim or, if the lock has to be acquired again, a new ticket.
-func (f *Fences) takeWhileOwned(ctx context.Context, name, key, ticket string, lock Lock) (claim, next string, err error) {
+// takeWhileOwned returns the claims or, if the lock has to be acquired again, a new ticket.
+func (f *Fences) takeWhileOwned(ctx context.Context, name string, keys []string, ticket string, lock Lock) (claims []string, next string, err error) {
 	checker, canCheck := lock.(interface {
 		Owned(context.Context) (bool, error)
 	})
 	for {
-		if claim, err = f.take(ctx, name, key, ticket); postgres.State(err) != postgres.FenceMoved {
-			return claim, "", err
+		if claims, err = f.takeAll(ctx, name, keys, ticket); postgres.State(err) != postgres.FenceMoved {
+			return claims, "", err
 		}
 		if ticket, err = f.query(ctx, postgres.Ticket, name); err != nil || !canCheck {
-			return "", ticket, err
+			return nil, ticket, err
 		}
 		if owned, err := checker.Owned(ctx); err != nil || !owned {
-			return "", ticket, err
+			return nil, ticket, err
 		}
 	}
+}
+
+// takeAll returns a claim for each key. One ticket serves all of them. Each take commits before the next begins, so takes cannot deadlock.
+func (f *Fences) takeAll(ctx context.Context, name string, keys []string, ticket string) (claims []string, _ error) {
+	for _, key := range keys {
+		claim, err := f.take(ctx, name, key, ticket)
+		if err != nil {
+			return nil, err
+		}
+		claims = append(claims, claim)
+	}
+	return claims, nil
 }
 
 func (f *Fences) take(ctx context.Context, name, key, ticket string) (claim string, err error) {
@@ -137,23 +159,23 @@ func (f *Fences) HoldOrdered(ctx context.Context, name string, lock OrderedLock,
 		_, err := lock.Acquire(ctx)
 		return err
 	}
-	held, release, err := f.acquire(ctx, name, "", acquire, lock.Release, func() (string, error) {
+	held, release, err := f.acquire(ctx, name, []string{""}, acquire, lock.Release, func([]string) ([]string, error) {
 		for {
 			floor, err := f.query(ctx, postgres.Floor, name)
 			if err != nil {
-				return "", err
+				return nil, err
 			}
 			token, err := lock.Acquire(ctx)
 			if err != nil {
-				return "", err
+				return nil, err
 			}
 			claim, err := f.query(ctx, postgres.Take, name, floor, token, f.holder)
 			if err == nil {
-				return claim, nil
+				return []string{claim}, nil
 			}
 			_ = releaseLock(ctx, lock.Release)
 			if postgres.State(err) != postgres.FenceMoved {
-				return "", err
+				return nil, err
 			}
 		}
 	})
@@ -163,50 +185,59 @@ func (f *Fences) HoldOrdered(ctx context.Context, name string, lock OrderedLock,
 	return runUntil(held, work, release)
 }
 
-// acquire calls lockAndTake, or with fencing off only lock. After an error, its other results are still safe to use.
+// acquire calls lockAndTake with the keys that ctx lacks, or with fencing off only lock. After an error, its other results are still safe to use.
 func (f *Fences) acquire(
-	ctx context.Context, name, key string, lock, unlock func(context.Context) error, lockAndTake func() (string, error),
+	ctx context.Context, name string, keys []string, lock, unlock func(context.Context) error, lockAndTake func([]string) ([]string, error),
 ) (context.Context, func(*error), error) {
-	if isHeld(ctx, name, key) {
-		return ctx, classify, nil
+	missing, err := keysToTake(ctx, name, keys)
+	if len(missing) == 0 {
+		return ctx, classify, err
 	}
-	var claim string
+	claims := make([]string, len(missing))
 	skips, err := f.skipsFence(ctx, name)
 	if skips {
 		err = lock(ctx)
 	} else if err == nil {
-		claim, err = lockAndTake()
+		claims, err = lockAndTake(missing)
 	}
 	if err != nil {
 		return ctx, classify, err
 	}
-	held, release := f.begin(ctx, name, key, claim, unlock)
+	held, release := f.begin(ctx, name, missing, claims, unlock)
 	return held, release, nil
 }
 
-func isHeld(ctx context.Context, name, key string) bool {
-	return slices.ContainsFunc(hold.Of(ctx), func(h *hold.Hold) bool { return h.IsFor(name, key) && !h.IsEnded.Load() })
+// keysToTake returns the keys of which ctx has no running hold. They are sorted, so that two workers meet at their first common key.
+func keysToTake(ctx context.Context, name string, keys []string) ([]string, error) {
+	if len(keys) == 0 {
+		return nil, fmt.Errorf(`fencedlock: the slice of keys of %s is empty: pass at least one, or "" for a lock without keys`, name)
+	}
+	missing := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		return slices.ContainsFunc(hold.Of(ctx), func(h *hold.Hold) bool { return h.IsFor(name, key) && !h.IsEnded.Load() })
+	})
+	slices.Sort(missing)
+	missing = slices.Compact(missing)
+	warnIfLeftOpen(ctx, name, missing)
+	return missing, nil
 }
 
 // begin returns the context of a new hold, and the function that ends it.
-func (f *Fences) begin(ctx context.Context, name, key, claim string, unlock func(context.Context) error) (context.Context, func(*error)) {
-	held := hold.New(claim)
-	held.Name, held.Key = name, key
-	// The fence of a lock without keys never expires, and a hold with fencing off has none.
-	if key != "" && claim != "" {
-		held.Extend = func(ctx context.Context) error {
-			_, err := f.query(ctx, postgres.ExtendKey, name, claim)
-			return err
-		}
+func (f *Fences) begin(ctx context.Context, name string, keys, claims []string, unlock func(context.Context) error) (context.Context, func(*error)) {
+	var all hold.Set
+	for i, key := range keys {
+		all = append(all, f.newHold(name, key, claims[i]))
 	}
-	return hold.With(ctx, held), func(err *error) {
-		if held.IsEnded.Swap(true) {
+	// Each statement carries the claims of all keys.
+	first := all[0]
+	return hold.With(ctx, all...), func(err *error) {
+		if first.IsEnded.Swap(true) {
 			return
 		}
+		noteEnded(all)
 		if err == nil {
 			err = new(error)
 		}
-		isUncommitted := held.OpenTransactions.Load() > 0
+		isUncommitted := first.OpenTransactions.Load() > 0
 		releaseErr := releaseLock(ctx, unlock)
 		switch {
 		case *err != nil:
@@ -216,9 +247,22 @@ func (f *Fences) begin(ctx context.Context, name, key, claim string, unlock func
 			// Work that has been committed must not fail because its lock has expired.
 			*err = releaseErr
 		default:
-			*err = f.reportUnused(ctx, held)
+			*err = f.reportUnused(ctx, first)
 		}
 	}
+}
+
+func (f *Fences) newHold(name, key, claim string) *hold.Hold {
+	held := hold.New(claim)
+	held.Name, held.Key = name, key
+	// The fence of a lock without keys never expires, and a hold with fencing off has none.
+	if key != "" && claim != "" {
+		held.Extend = func(ctx context.Context) error {
+			_, err := f.query(ctx, postgres.ExtendKey, name, claim)
+			return err
+		}
+	}
+	return held
 }
 
 // runUntil calls work, and then end with its error, even if it panics.

@@ -17,7 +17,16 @@ type Using func(ctx context.Context, body func(context.Context) error) error
 // If another worker's take comes first, body fails and using is called again. work runs at most once, and its error is returned even if using
 // hides it. So is each error of using. If using returns nil without calling body, the result is ErrNotAcquired.
 func (f *Fences) HoldUsing(ctx context.Context, name, key string, using Using, work func(context.Context) error) error {
-	if isHeld(ctx, name, key) {
+	return f.HoldKeysUsing(ctx, name, []string{key}, using, work)
+}
+
+// HoldKeysUsing is like HoldUsing, for a lock that locks several keys at once.
+func (f *Fences) HoldKeysUsing(ctx context.Context, name string, keys []string, using Using, work func(context.Context) error) error {
+	missing, err := keysToTake(ctx, name, keys)
+	if err != nil {
+		return err
+	}
+	if len(missing) == 0 {
 		return postgres.Classify(work(ctx))
 	}
 	skips, err := f.skipsFence(ctx, name)
@@ -38,14 +47,14 @@ func (f *Fences) HoldUsing(ctx context.Context, name, key string, using Using, w
 		err := using(ctx, func(inner context.Context) error {
 			once.Do(func() {
 				isCalled = true
-				var claim string
+				claims := make([]string, len(missing))
 				if !skips {
-					claim, bodyErr = f.take(inner, name, key, ticket)
+					claims, bodyErr = f.takeAll(inner, name, missing, ticket)
 					isOvertaken = postgres.State(bodyErr) == postgres.FenceMoved
 				}
 				if bodyErr == nil {
 					// The lock's context need not derive from ctx.
-					inner, end := f.begin(hold.With(inner, hold.Of(ctx)...), name, key, claim, func(context.Context) error { return nil })
+					inner, end := f.begin(hold.With(inner, hold.Of(ctx)...), name, missing, claims, func(context.Context) error { return nil })
 					bodyErr = runUntil(inner, work, end)
 				}
 			})

@@ -40,7 +40,7 @@ class Language:
     in_5c6c9cb: tuple[str, ...] = ()
     # The integrations that have the command `copy`.
     with_copy: tuple[str, ...] = ()
-    # The values of LOCK in the command `hold`, apart from `ordered`.
+    # The values of LOCK in the command `hold`, apart from `ordered` and `several`.
     locks: tuple[str, ...] = ("redis", "row")
     # True if SQL text is the driver's only way to begin and end a transaction. The library then rejects only the statements after its end.
     has_sql_transactions: bool = False

@@ -18,3 +18,9 @@ create procedure add_item_between_results(of_run text) begin
   insert into items (run, note) values (of_run, 'between');
   select 'second';
 end $$
+
+create procedure commit_and_wait(of_run text) begin
+  start transaction;
+  do get_lock(of_run, 60), release_lock(of_run);
+  insert into items (run, note) values (of_run, 'after the commit');
+end $$

@@ -7,10 +7,12 @@ import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
+from libraries import Libraries
 from servers import eventually
-from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session
+from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, Run, Session, message
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
@@ -251,6 +253,34 @@ class TestOnMySql:
         worker.ok("exec", run.insert("inside"))
         worker.ok("commit")
         assert notes(run) == ["inside"]
+
+    def test_a_procedure_that_commits_is_reported(
+        self, connect: Connect, run: MySqlRun, access: str, libraries: Libraries, redis_ports: list[int], tmp_path: Path
+    ) -> None:
+        log, call = tmp_path / "log", f"call commit_and_wait('{run.key}')"
+        waiting = "select 1 from information_schema.processlist where state = 'User lock'"
+        with log.open("w") as file, libraries.worker(MYSQL_LANGUAGES[access], {"REDIS_PORTS": str(redis_ports[0])}, file) as port:
+            worker = connect(port=port)
+            hold(worker, run)
+            worker.ok("query", f"call add_item('{run.key}', 'harmless')")
+            assert "procedure" not in log.read_text()
+            worker.ok("exec", call)
+            eventually("the warning", lambda: message("procedure_commits") in log.read_text())
+            worker.ok("end")
+            for is_in_transaction in [False, True]:
+                hold(worker, run)
+                if is_in_transaction:
+                    worker.ok("begin")
+                with run.connect() as blocker:
+                    blocker.cursor().execute("select get_lock(%s, 0)", [run.key])
+                    worker.send("exec", call)
+                    eventually("the procedure to wait", lambda: run.server.query(waiting))
+                    run.take()
+                outcomes = [worker.answer()[0], *([worker.attempt("commit")[0]] if is_in_transaction else [])]
+                assert "lost" in outcomes
+                worker.ok("end")
+        assert notes(run) == ["harmless", "after the commit"], "what a former owner's procedure has not committed is rolled back"
+        assert log.read_text().count(message("procedure_commits")) == 1
 
     def test_the_check_leaves_the_last_insert_id(self, worker: Session, run: MySqlRun) -> None:
         hold(worker, run)

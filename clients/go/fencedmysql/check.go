@@ -88,8 +88,7 @@ func requireFreshClaims(checked hold.Set, savepoint string, run func(string) err
 func requireSameTransaction(savepoint string, run func(string) error) error {
 	err := run("release " + savepoint)
 	if hasNumber(err, errNoSavepoint) {
-		return fmt.Errorf("fencedlock: the transaction ended inside Check, so its later statements were not fenced: "+
-			"remove COMMIT, DDL and LOCK TABLES from the work, and let a deadlock's error leave it: %w", err)
+		return transaction.EndedEarly(err)
 	}
 	return err
 }

@@ -27,10 +27,18 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 	default:
 		own, err = s.enterOwnTransaction(ctx, holds)
 	}
+	if err == nil && effects.mayCommit {
+		if err = s.exec(ctx, callSavepoint); err != nil && own != nil {
+			_ = s.Rollback(own)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	return func(err error) error {
+		if err == nil && effects.mayCommit {
+			err = s.checkAfterCall(ctx, holds)
+		}
 		// After a deadlock, for example, the server has rolled back and is in autocommit mode.
 		mayHaveEnded := effects.mayCommit || err != nil && err != driver.ErrSkip
 		if inTransaction && (mayHaveEnded || effects.rollsBack) {
@@ -48,6 +56,24 @@ func (s *session) claimChecked(ctx context.Context, holds hold.Set, query string
 		}
 		return s.Commit(ctx, own, nil)
 	}, nil
+}
+
+// callSavepoint precedes a procedure, and ends with the transaction.
+const callSavepoint = "savepoint fencedlock_call"
+
+// The procedure's work is committed, so an error could make the application repeat it.
+var warnOfProcedure = sync.OnceFunc(func() {
+	slog.Warn("fencedlock: a procedure has ended the transaction that checked its hold, so only triggers can fence its later writes: " +
+		"remove COMMIT, START TRANSACTION and DDL from it")
+})
+
+// checkAfterCall checks the claims again if a procedure has ended the transaction. No take has preceded its writes if they are still current.
+func (s *session) checkAfterCall(ctx context.Context, holds hold.Set) error {
+	if err := s.exec(ctx, "release "+callSavepoint); !hasNumber(err, errNoSavepoint) {
+		return err
+	}
+	warnOfProcedure()
+	return s.enter(ctx, holds)
 }
 
 func (s *session) enterOwnTransaction(ctx context.Context, holds hold.Set) (_ driver.Tx, err error) {

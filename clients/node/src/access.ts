@@ -20,6 +20,14 @@ export interface DatabaseAccess {
   check<T>(run: Run, claims: readonly string[], work?: () => T | PromiseLike<T>): Promise<T | undefined>;
 }
 
+export function endedEarly(cause: unknown): FencingError {
+  return new FencingError(
+    "the transaction ended inside check(), so its later statements were not fenced: " +
+      "commit after check(). On MySQL, also remove DDL and LOCK TABLES from the work, and let a deadlock's error leave it",
+    { cause },
+  );
+}
+
 export function notInTransaction(cause: unknown): FencingError {
   return new FencingError("check() needs an open transaction: begin one first, and pass a function that runs SQL in it, not on the pool", { cause });
 }

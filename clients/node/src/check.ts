@@ -10,7 +10,7 @@ import { simulatedLoss } from "./simulation";
  * On PostgreSQL, the transaction stays fenced until it ends. On MySQL, pass its statements as `work`, and commit after `check` has returned.
  *
  * @throws LostOwnership if the guard refuses the transaction or a write of `work`. Roll back.
- * @throws FencingError if no transaction is open.
+ * @throws FencingError if no transaction is open, or `work` has ended it.
  */
 export interface Check {
   (run: Run): Promise<void>;

@@ -8,6 +8,7 @@ import { reportNothingChecked } from "./idle";
 import { callsEnter, install } from "./install";
 import { type Acquire, assertLock, type Awaitable, type CallbackLock, type Held, type Lock, type OrderedLock, type Unlock, withLock } from "./locks";
 import { assertMaySkipFence, type Fencing, isFencingOff } from "./off";
+import { isLeftOpen, noteEnded, warnIfLeftOpen } from "./open-transactions";
 import { assertWithoutPrisma } from "./prisma";
 import { Protocol, type Take } from "./protocol";
 import { simulatedLoss } from "./simulation";
@@ -16,14 +17,14 @@ import { simulatedLoss } from "./simulation";
 export type Key = string | number | bigint;
 
 export interface Claim {
-  /** `namespace/lock=epoch@holder`, or "" with fencing off. */
+  /** `namespace/lock=epoch@holder`, on one line for each key, or "" with fencing off. */
   readonly claim: string;
   /** Fences a transaction of Prisma, postgres.js or mysql2. The queries of node-postgres need no such call. */
   readonly check: Check;
 }
 
 export interface Hold extends Claim {
-  /** Restarts the key's `keyRetention`, or throws LostOwnership. It does not extend the application's lock. */
+  /** Restarts each key's `keyRetention`, or throws LostOwnership. It does not extend the application's lock. */
   extend(): Promise<void>;
 }
 
@@ -39,14 +40,14 @@ export interface Fences {
   /**
    * Holds the lock, and the fence of `key` under the FencedLock `name` (namespace/name). Calls `work` once, and then releases the lock.
    * Every query of node-postgres that `work` starts carries the claim; with another driver, call `check`.
-   * A nested hold of the same key keeps the outer claim, even one that is no longer current.
+   * If the lock locks several keys at once, pass an array of them. A nested hold of the same key keeps the outer claim, even one that is no longer current.
    *
    * @throws NotAcquired if the lock is busy, unless it throws an error of its own.
    * @throws LostOwnership if `work` fails because a write was refused.
    * @throws the lock's error if it cannot be released, but only if `work` succeeded and a transaction that it used is still open, or from a CallbackLock.
    */
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- TypeScript cannot infer what `around` passes to its callback
-  hold<T>(name: string, key: Key, lock: Acquire<Lock | Unlock> | CallbackLock, work: (hold: Hold, ...args: any[]) => Awaitable<T>): Promise<T>;
+  hold<T>(name: string, key: Key | readonly Key[], lock: Acquire<Lock | Unlock> | CallbackLock, work: (hold: Hold, ...args: any[]) => Awaitable<T>): Promise<T>;
   /** Like `hold`, but presents the lock's token to the fence. A CallbackLock passes the token to its callback. */
   holdOrdered<T>(name: string, lock: Acquire<OrderedLock> | CallbackLock<[OrderedLock["token"]]>, work: (hold: Hold) => Awaitable<T>): Promise<T>;
   /** Like the function `withClaim`, but also for a database that needs `check`. */
@@ -62,69 +63,80 @@ export function fences(database: Database, options: Options = {}): Fences {
   const { needsCheck } = access;
   const protocol = new Protocol(access);
 
-  async function hold<T>(name: string, key: string, lock: AnyLock, prepare: () => Promise<Take>, work: Work<T>): Promise<T> {
+  async function hold<T>(name: string, keys: string[], lock: AnyLock, prepare: (keys: string[]) => Promise<Take>, work: Work<T>): Promise<T> {
     assertLock(name, lock);
-    const isSameKey = (scope: Scope) => scope.lock?.name === name && scope.lock.key === key;
-    const running = scopes().find((scope) => isSameKey(scope) && !scope.ended);
-    if (running) return call(work, name, running, scopes());
+    const isFor = (scope: Scope, among: string[]) => scope.lock?.name === name && among.includes(scope.lock.key);
+    const running = scopes().filter((scope) => isFor(scope, keys) && !scope.ended);
+    const missing = keys.filter((key) => !running.some((scope) => scope.lock?.key === key));
+    if (missing.length === 0) return call(work, name, running, scopes());
 
     const isOff = isFencingOff(options.fencing);
     if (!isOff && !needsCheck) assertWithoutPrisma(name, database);
+    warnIfLeftOpen(name, missing);
     // The new hold replaces an inherited one of the same key, which has ended.
-    const inherited = scopes().filter((scope) => !isSameKey(scope));
+    const inherited = scopes().filter((scope) => !isFor(scope, missing));
     const connections: Scope["connections"] = new Set();
-    const isUncommitted = () => [...connections].some((connection) => connection.hasOpenTransaction);
-    const body = async (claim: string, { args }: Held) => {
-      const scope: Scope = { claim, lock: { name, key }, connections, needsCheck };
-      const result = await call(work, name, scope, [...inherited, scope], args).finally(() => (scope.ended = true));
+    const isUncommitted = () => isLeftOpen({ connections });
+    const body = async (claims: string[], { args }: Held) => {
+      const own = missing.map((key, index): Scope => ({ claim: claims[index]!, lock: { name, key }, connections, needsCheck }));
+      const result = await call(work, name, [...running, ...own], [...inherited, ...own], args).finally(() => own.forEach(noteEnded));
       if (!isOff && !needsCheck) assertWithoutPrisma(name, database);
-      if (!isOff && !scope.wasChecked) reportNothingChecked(name, options.requireCheck ?? false);
+      if (!isOff && !own.some((scope) => scope.wasChecked)) reportNothingChecked(name, options.requireCheck ?? false);
       return result;
     };
-    return runWith(inherited, () => withFence(name, lock, isOff ? () => skipFence(name) : prepare, body, isUncommitted));
+    return runWith(inherited, () => withFence(name, lock, () => (isOff ? skipFence(name, missing) : prepare(missing)), body, isUncommitted));
   }
 
-  function call<T>(work: Work<T>, name: string, scope: Scope, active: readonly Scope[], args: readonly unknown[] = []): Promise<T> {
+  /** `own` has a scope for each key of the hold. */
+  function call<T>(work: Work<T>, name: string, own: readonly Scope[], active: readonly Scope[], args: readonly unknown[] = []): Promise<T> {
+    const claims = own.map((scope) => scope.claim).filter(Boolean);
     const extend = async () => {
       const loss = simulatedLoss(undefined, active);
       if (loss) throw loss;
-      if (scope.claim) await runWith(active, () => protocol.extend(name, scope.claim));
+      for (const claim of claims) await runWith(active, () => protocol.extend(name, claim));
     };
-    return runWith(active, () => work({ claim: scope.claim, check: checkFor(access, active), extend }, ...args));
+    return runWith(active, () => work({ claim: claims.join("\n"), check: checkFor(access, active), extend }, ...args));
   }
 
-  async function skipFence(name: string): Promise<Take> {
+  async function skipFence(name: string, keys: string[]): Promise<Take> {
     await assertMaySkipFence(access, name);
-    return () => Promise.resolve("");
+    return () => Promise.resolve(keys.map(() => ""));
   }
 
   return {
-    async hold(name, key, lock, work) {
-      // Anything else could give two spellings of one key, or "undefined" for all of them.
-      if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
-        throw new TypeError(`the key of ${name} must be a string or an integer, not ${typeof key === "number" ? key : typeof key}`);
-      }
-      return hold(name, String(key), lock, () => protocol.prepareKey(name, String(key)), work);
-    },
-    holdOrdered: (name, lock, work) => hold(name, "", lock, () => protocol.prepareOrdered(name), work),
+    hold: async (name, key, lock, work) => hold(name, textsOf(name, key), lock, (keys) => protocol.prepareKeys(name, keys), work),
+    holdOrdered: (name, lock, work) => hold(name, [""], lock, () => protocol.prepareOrdered(name), work),
     withClaim: (claim, work) => addClaim({ claim, needsCheck }, (active) => work({ claim, check: checkFor(access, active) })),
   };
 }
 
-/** Acquires the lock until a take succeeds, and then calls `body` with the claim. */
+/** They are sorted, so that two workers meet at their first common key. */
+function textsOf(name: string, given: Key | readonly Key[]): string[] {
+  const keys = Array.isArray(given) ? [...(given as readonly Key[])] : [given as Key];
+  if (keys.length === 0) throw new TypeError(`the array of keys of ${name} is empty: pass at least one, or "" for a lock without keys`);
+  for (const key of keys) {
+    // Anything else could give two spellings of one key, or "undefined" for all of them.
+    if (typeof key !== "string" && typeof key !== "bigint" && !Number.isSafeInteger(key)) {
+      throw new TypeError(`the key of ${name} must be a string or an integer, not ${typeof key === "number" ? key : typeof key}`);
+    }
+  }
+  return [...new Set(keys.map(String))].sort();
+}
+
+/** Acquires the lock until a take succeeds, and then calls `body` with the claims. */
 async function withFence<T>(
   name: string,
   lock: AnyLock,
   prepare: () => Promise<Take>,
-  body: (claim: string, held: Held) => Promise<T>,
+  body: (claims: string[], held: Held) => Promise<T>,
   isUncommitted: () => boolean,
 ): Promise<T> {
   for (;;) {
     const take = await prepare();
     let isContended = false;
     const takeAndWork = async (held: Held) => {
-      const claim = await take(held);
-      if (claim !== undefined) return body(claim, held);
+      const claims = await take(held);
+      if (claims !== undefined) return body(claims, held);
       isContended = true;
       // If its callback returned, a CallbackLock might record the work as done.
       throw new FencingError(`another take of ${name} came first, so the work has not begun and the lock is acquired again`);

@@ -2,9 +2,9 @@
 //
 // That function's results differ between drivers, so each test here is a statement that fails.
 
-import { notInTransaction, type Run } from "./access";
+import { endedEarly, notInTransaction, type Run } from "./access";
 import { isChecked } from "./claims";
-import { FencingError, findError, isLostOwnership, staleSnapshot } from "./errors";
+import { findError, isLostOwnership, staleSnapshot } from "./errors";
 
 const NO_SUCH_SAVEPOINT = 1305;
 const TOO_MANY_ROWS = 1242;
@@ -53,12 +53,6 @@ async function enterIfFresh(run: Run, claims: readonly string[], checked: readon
   const markFresh = `set @fencedlock_fresh_claim = (select if(@fencedlock_savepoints is null, ${FRESH_CLAIMS}, ${fresh}) union all select null from dual where ${hasUsedTable})`;
   await runOrThrow(run, markFresh, TOO_MANY_ROWS, (cause) => staleSnapshot("check() must precede the first statement that uses a table", cause));
   await run(enter(claims));
-}
-
-function endedEarly(cause: unknown): FencingError {
-  return new FencingError("the transaction ended inside check(), so its later statements were not fenced: remove COMMIT, DDL and LOCK TABLES from the work, and let a deadlock's error leave it", {
-    cause,
-  });
 }
 
 async function runOrThrow(run: Run, sql: string, number: number, explain: (cause: unknown) => Error): Promise<void> {

@@ -1,6 +1,6 @@
 // The library's statements for PostgreSQL.
 
-import { type DatabaseAccess, notInTransaction, type Run } from "./access";
+import { type DatabaseAccess, endedEarly, notInTransaction, type Run } from "./access";
 import { isChecked } from "./claims";
 import type { Client } from "./driver";
 import { findError, sqlstate } from "./errors";
@@ -27,6 +27,13 @@ const applyClaims = (call: string) => `do $$ declare claims text := current_sett
   if coalesce(claims, '') = '' then raise 'no transaction is open' using errcode = '${NO_TRANSACTION}'; end if;
   claims := concat_ws(chr(10), nullif(nullif(current_setting('fencedlock.claim', true), ''), claims), claims);
   perform ${call};
+end $$`;
+
+// The claims end with the transaction.
+const requireClaims = (claims: readonly string[]) => `do $$ begin
+  if (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array(${claimsLiteral(claims)}, chr(10))) is not true then
+    raise 'the transaction has lost its claim' using errcode = '${NO_TRANSACTION}';
+  end if;
 end $$`;
 
 /** A connection of either driver. */
@@ -75,8 +82,12 @@ function access(keepsContext: boolean, lend: Lend): DatabaseAccess {
     isMissingRoutine: (error) => MISSING_ROUTINE.includes(sqlstate(error)),
     maySkipFence: async (name) => (await lend((session) => select(session, MAY_SKIP_FENCE, [name]))) === "true",
     async check(run, claims, work) {
-      if (claims.length > 0) await check(run, claims);
-      return work?.();
+      if (claims.length === 0) return work?.();
+      await check(run, claims);
+      if (!work) return undefined;
+      const result = await work();
+      await runInTransaction(run, requireClaims(claims), endedEarly);
+      return result;
     },
   };
 }
@@ -103,9 +114,13 @@ async function selectInTransaction(session: Session, expression: string, values:
 
 async function check(run: Run, claims: readonly string[]): Promise<void> {
   await run(`set local fencedlock.checking = ${claimsLiteral(claims)}`);
+  await runInTransaction(run, applyClaims(claims.some(isChecked) ? "fencedlock.enter(claims)" : "set_config('fencedlock.claim', claims, true)"), notInTransaction);
+}
+
+async function runInTransaction(run: Run, sql: string, explain: (cause: unknown) => Error): Promise<void> {
   try {
-    await run(applyClaims(claims.some(isChecked) ? "fencedlock.enter(claims)" : "set_config('fencedlock.claim', claims, true)"));
+    await run(sql);
   } catch (error) {
-    throw findError(error, (link) => sqlstate(link) === NO_TRANSACTION) ? notInTransaction(error) : error;
+    throw findError(error, (link) => sqlstate(link) === NO_TRANSACTION) ? explain(error) : error;
   }
 }

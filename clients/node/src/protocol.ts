@@ -9,8 +9,8 @@ import type { Held } from "./locks";
 
 const FENCE_MOVED = "FL004";
 
-/** Takes the fence under the lock, and returns the claim. Undefined if another take came first, and the lock must be acquired again. */
-export type Take = (held: Held) => Promise<string | undefined>;
+/** Takes the fences under the lock, and returns a claim for each key. Undefined if another take came first, and the lock must be acquired again. */
+export type Take = (held: Held) => Promise<string[] | undefined>;
 
 /** Each ticket or floor is read before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
 export class Protocol {
@@ -18,12 +18,13 @@ export class Protocol {
 
   constructor(private readonly access: DatabaseAccess) {}
 
-  async prepareKey(name: string, key: string): Promise<Take> {
+  /** One ticket serves all keys. */
+  async prepareKeys(name: string, keys: readonly string[]): Promise<Take> {
     let ticket = await this.call("ticket", name);
     return async ({ owned }) => {
       for (;;) {
-        const claim = await this.takeKey(name, ticket, key);
-        if (claim !== undefined || !owned) return claim;
+        const claims = await this.takeKeys(name, ticket, keys);
+        if (claims !== undefined || !owned) return claims;
         ticket = await this.call("ticket", name);
         if (!(await owned())) return undefined;
       }
@@ -32,11 +33,25 @@ export class Protocol {
 
   async prepareOrdered(name: string): Promise<Take> {
     const floor = await this.call("floor", name);
-    return ({ token }) => this.tryTake("take", name, floor, String(token), this.holder);
+    return async ({ token }) => {
+      const claim = await this.tryTake("take", name, floor, String(token), this.holder);
+      return claim === undefined ? undefined : [claim];
+    };
   }
 
   async extend(name: string, claim: string): Promise<void> {
     await this.call("extend_key", name, claim);
+  }
+
+  /** Each take commits before the next begins, so takes cannot deadlock. */
+  private async takeKeys(name: string, ticket: string, keys: readonly string[]): Promise<string[] | undefined> {
+    const claims = [];
+    for (const key of keys) {
+      const claim = await this.takeKey(name, ticket, key);
+      if (claim === undefined) return undefined;
+      claims.push(claim);
+    }
+    return claims;
   }
 
   /** Released guards have only `take_key`, which a guard without triggers refuses. */

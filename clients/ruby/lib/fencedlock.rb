@@ -37,26 +37,25 @@ module Fencedlock
     # Holds `lock`, and the fence of `key` under the FencedLock `name` (namespace/name). Every Active Record statement in the block carries the claim.
     #
     # `lock` is a lambda that runs a block under the lock, one that returns an unlock function, or an object with `acquire` and `release`.
-    # The key of a lock without keys is "". `database` is a model class whose database has the guard.
+    # The key of a lock without keys is "". If `lock` locks several keys at once, pass an Array of them.
+    # `database` is a model class whose database has the guard.
     #
     # Yields a Hold and returns the block's value. Raises NotAcquired if the lock is busy. If no statement was checked, it logs a warning, or
     # with `require_check` raises NothingChecked.
     def hold(name, key, lock, database: ActiveRecord::Base, require_check: false, &work)
-      raise ArgumentError, "the key must be a String, Symbol or Integer, not a #{key.class}" unless [String, Symbol, Integer].any? { |type| key.is_a?(type) }
-
-      Hold.new(name, key.to_s, ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: false, &work)
+      Hold.new(name, key_texts(key), ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: false, &work)
     end
 
     # Like `hold`, for a lock whose service issues increasing tokens. The lambda yields the token, or `acquire` returns it.
     def hold_ordered(name, lock, database: ActiveRecord::Base, require_check: false, &work)
-      Hold.new(name, '', ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: true, &work)
+      Hold.new(name, [''], ApplicationLock.new(name, lock), Database.new(database), require_check:).run(ordered: true, &work)
     end
 
     # Adds a claim that was obtained elsewhere, such as from a Lease's grant, to the statements in the block.
     def with_claim(claim, &block)
       raise ArgumentError, "#{claim.inspect} is not a claim: expected namespace/lock=epoch@holder" unless claim.include?('=')
 
-      Scope.new(claim).enter(&block)
+      Scope.enter([Scope.new(claim)], &block)
     end
 
     # Returns the block as a Proc that carries the current claims, for another thread. It keeps them after the hold, so that late writes are checked.
@@ -72,6 +71,19 @@ module Fencedlock
         write = proc { adapter.fencedlock_session.run('INSERT', nil) { yield adapter.raw_connection } }
         Claims.checked(Claims.text(Claims.scopes)).any? ? adapter.transaction(&write) : write.call
       end
+    end
+
+    private
+
+    # They are sorted, so that two workers meet at their first common key.
+    def key_texts(given)
+      keys = given.is_a?(Array) ? given : [given]
+      raise ArgumentError, 'the Array of keys is empty: pass at least one, or "" for a lock without keys' if keys.empty?
+
+      invalid = keys.grep_v(String).grep_v(Symbol).grep_v(Integer)
+      raise ArgumentError, "the key must be a String, Symbol or Integer, not a #{invalid.first.class}" unless invalid.empty?
+
+      keys.map(&:to_s).uniq.sort
     end
   end
 end

@@ -74,6 +74,15 @@ impl Framework {
         }
     }
 
+    /// How one call that locks several names gets their fences.
+    const fn several_keys(self) -> &'static str {
+        match self {
+            Self::Go => "pass a slice of them to AcquireKeys",
+            Self::Rust => "give each name a lock and a hold of its own",
+            _ => "pass a list of them",
+        }
+    }
+
     /// `lock` is the FencedLock's `NAMESPACE/NAME`.
     pub(super) fn changes(self, source: &SourceLock, database: DatabaseType, lock: &str) -> CodeChanges {
         let (lines, lock_object) = match self {
@@ -133,7 +142,8 @@ impl Framework {
             (
                 "KEY",
                 format!(
-                    "the lock's name{named}. Calls that exclude each other need the same key. If one call locks several names, nest one hold for each"
+                    "the lock's name{named}. Calls that exclude each other need the same key. If one call locks several names, {}",
+                    self.several_keys()
                 ),
             ),
             ("LOCK", lock_object.to_owned()),

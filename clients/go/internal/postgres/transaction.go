@@ -121,15 +121,34 @@ func Check(claims string, run func(string) error, work func() error) error {
 	if err := transaction.RequireOpen(run); err != nil {
 		return err
 	}
-	statement := setClaim(claims)
+	all := fmt.Sprintf(withEarlierClaims, literal(claims))
+	statement := "select set_config('fencedlock.claim', " + all + ", true)"
 	if hold.Parse(claims).IsChecked() {
-		statement = "select " + enter(claims)
+		statement = "select fencedlock.enter(" + all + ")"
 	}
 	if err := run(statement); err != nil {
 		return Classify(err)
 	}
-	return Classify(work())
+	if err := work(); err != nil {
+		return Classify(err)
+	}
+	err := run(fmt.Sprintf(requireClaims, literal(claims)))
+	if State(err) == NoTransaction {
+		return transaction.EndedEarly(err)
+	}
+	return Classify(err)
 }
+
+// The claims of a surrounding check stay.
+const withEarlierClaims = `(select string_agg(distinct claim, chr(10))
+  from unnest(string_to_array(concat(current_setting('fencedlock.claim', true), chr(10), %s), chr(10))) claim where claim <> '')`
+
+// The claims end with the transaction.
+const requireClaims = `do $$ begin
+  if (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array(%s, chr(10))) is not true then
+    raise 'the transaction has lost its claim' using errcode = '` + NoTransaction + `';
+  end if;
+end $$`
 
 // Calling a missing function would abort the transaction. The catalogue needs no privilege, so a role that may not call it still fails.
 const enterIfGuarded = `do $$ begin

@@ -5,6 +5,12 @@ import "fmt"
 // Checker runs work under claims, in the transaction of a driver that the library does not wrap. run sends one statement to that transaction.
 type Checker func(claims string, run func(string) error, work func() error) error
 
+// EndedEarly explains the error of a statement that needed the transaction after the work.
+func EndedEarly(err error) error {
+	return fmt.Errorf("fencedlock: the transaction ended inside Check, so its later statements were not fenced: "+
+		"commit after Check. On MySQL, also remove DDL and LOCK TABLES from the work, and let a deadlock's error leave it: %w", err)
+}
+
 // RequireOpen fails unless run sends its statements to one open transaction. Elsewhere a claim would protect nothing, or stay on a connection.
 func RequireOpen(run func(string) error) error {
 	// In autocommit mode, PostgreSQL rejects the first statement, and MySQL the second.

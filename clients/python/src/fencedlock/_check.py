@@ -12,6 +12,11 @@ Execute = Callable[[str], object]
 
 _WITH_EARLIER_CLAIMS = """(select string_agg(distinct claim, chr(10))
   from unnest(string_to_array(concat(current_setting('fencedlock.claim', true), chr(10), {}), chr(10))) claim where claim <> '')"""
+_REQUIRE_CLAIMS = """do $$ begin
+  if (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array({}, chr(10))) is not true then
+    raise 'the transaction has lost its claim' using errcode = '25P01';
+  end if;
+end $$"""
 # The claims that are older than every snapshot that the session has or will have.
 _FRESH = "cast(@fencedlock_fresh_claim as binary)"
 _IS_FRESH = f"locate(concat(x'0a', {{}}, x'0a'), concat(x'0a', {_FRESH}, x'0a')) > 0"
@@ -38,7 +43,11 @@ async def check(execute: Execute, work: Callable[[], object] | None, own: tuple[
     every = _WITH_EARLIER_CLAIMS.format(_sql.literal(claims))
     with _sql.refusals():
         await resolve(execute(_sql.ENTER % every if _sql.checked(claims) else f"select set_config('fencedlock.claim', {every}, true)"))
-        return await resolve(work()) if work else None
+        if not work:
+            return None
+        result = await resolve(work())
+        await _require_same_transaction(execute, _REQUIRE_CLAIMS.format(_sql.literal(claims)))
+        return result
 
 
 async def _check_mysql(execute: Execute, work: Callable[[], object] | None, claims: str) -> object:
@@ -55,7 +64,7 @@ async def _check_mysql(execute: Execute, work: Callable[[], object] | None, clai
             has_entered = True
             result = await resolve(work()) if work else None
             if checked:
-                await _require_same_transaction(execute, savepoint)
+                await _require_same_transaction(execute, f"release {savepoint}")
     except BaseException as error:
         # These fail only with the connection, which must not hide the first error.
         with suppress(Exception):
@@ -82,15 +91,15 @@ async def _require_fresh_snapshot(execute: Execute, claims: str, savepoint: str)
         raise
 
 
-async def _require_same_transaction(execute: Execute, savepoint: str) -> None:
-    """The lock of `enter` ends with the transaction, and so does the savepoint."""
+async def _require_same_transaction(execute: Execute, test: str) -> None:
+    """The check ends with the transaction. `test` needs a savepoint or a setting that ends with it too."""
     try:
-        await resolve(execute(f"release {savepoint}"))
+        await resolve(execute(test))
     except Exception as error:
         if _sql.is_outside_transaction(error):
             raise FencingError(
                 "the transaction ended inside check(), so its later statements were not fenced: "
-                "remove COMMIT, DDL and LOCK TABLES from the work, and let a deadlock's error leave it"
+                "commit after check(). On MySQL, also remove DDL and LOCK TABLES from the work, and let a deadlock's error leave it"
             ) from error
         raise
 

@@ -38,7 +38,7 @@ scopes: ContextVar[tuple[Scope, ...]] = ContextVar("fencedlock", default=())
 _running: set[Scope] = set()
 
 
-def owner() -> object:
+def owner() -> tuple[int, object]:
     """The current task or thread. A forked child has its parent's context and thread object, so the process is part of it."""
     try:
         return os.getpid(), asyncio.current_task() or threading.current_thread()

@@ -3,11 +3,11 @@
 import functools
 import socket
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from . import _claims, _locks, _setting, _sql
+from . import _claims, _locks, _setting, _sql, _transactions
 from ._callbacks import Attempt, Overtaken
 from ._coroutines import finish, resolve
 from ._errors import FencingError
@@ -18,6 +18,7 @@ T = TypeVar("T")
 # Runs a statement of `_sql`, or its equivalent, in a transaction of its own at READ COMMITTED, commits, and returns its value or an awaitable of it.
 Query = Callable[[str, Sequence[object]], Any]
 Key = str | int | uuid.UUID
+Keys = Key | Sequence[Key] | Set[Key]
 
 
 class _NoGuard(FencingError):
@@ -34,35 +35,36 @@ class Fences:
         self._is_mysql = is_mysql
         self._holder = f"{socket.gethostname()}_{uuid.uuid4()}"
 
-    def hold(self, name: str, key: Key, lock: AnyLock, *, require_check: bool = False) -> Hold:
+    def hold(self, name: str, key: Keys, lock: AnyLock, *, require_check: bool = False) -> Hold:
         """Holds `lock`, and the fence of `key` under the FencedLock `name` (namespace/name). The key of a lock without keys is "".
 
+        If `lock` locks several keys at once, pass a list of them.
         `lock` has `acquire()` and `release()`, or is a context manager, which yields False if it is busy. It may also be a function that returns
         one of these, or that acquires the lock and returns an unlock function, or None if it is busy.
         If no statement of the block was checked, the hold logs a warning, or with `require_check` raises NothingChecked.
         """
         _locks.check_form(lock)
-        return self._hold(name, _text(key), functools.partial(self._take_key, name, _text(key), lock), require_check)
+        return self._hold(name, _texts(key), functools.partial(self._take_keys, name, lock), require_check)
 
     def hold_ordered(self, name: str, lock: OrderedLock, *, require_check: bool = False) -> Hold:
         """Holds `lock`, and presents its token to the fence of the FencedLock `name`."""
-        return self._hold(name, "", functools.partial(self._take_ordered, name, lock), require_check)
+        return self._hold(name, [""], functools.partial(self._take_ordered, name, lock), require_check)
 
-    def run(self, name: str, key: Key, using: Callable[[Callable[..., Any]], T], work: Callable[..., object], *, require_check: bool = False) -> T:
+    def run(self, name: str, key: Keys, using: Callable[[Callable[..., Any]], T], work: Callable[..., object], *, require_check: bool = False) -> T:
         """`hold` for a lock that takes a callback. `using(callback)` must call it under the lock, and its result is returned.
 
         `work` gets the callback's arguments, and runs at most once. `using` is called again if another worker takes the fence first.
         Raises NotAcquired if `using` returns without calling back, or passes False.
         """
-        result: T = finish(self._run(name, _text(key), using, work, require_check, is_async=False))
+        result: T = finish(self._run(name, _texts(key), using, work, require_check, is_async=False))
         return result
 
-    async def arun(self, name: str, key: Key, using: Callable[..., object], work: Callable[..., object], *, require_check: bool = False) -> Any:  # noqa: ANN401
+    async def arun(self, name: str, key: Keys, using: Callable[..., object], work: Callable[..., object], *, require_check: bool = False) -> Any:  # noqa: ANN401
         """`run` for a lock that awaits its callback."""
-        return await self._run(name, _text(key), using, work, require_check, is_async=True)
+        return await self._run(name, _texts(key), using, work, require_check, is_async=True)
 
-    def _hold(self, name: str, key: str, take: Take, require_check: bool) -> Hold:
-        return Hold((name, key), take, functools.partial(self._query, _sql.EXTEND_KEY, name), self._is_mysql, require_check)
+    def _hold(self, name: str, keys: Sequence[str], take: Take, require_check: bool) -> Hold:
+        return Hold(name, keys, take, functools.partial(self._query, _sql.EXTEND_KEY, name), self._is_mysql, require_check)
 
     async def _query(self, statement: str, *parameters: object) -> Any:  # noqa: ANN401
         try:
@@ -93,6 +95,15 @@ class Fences:
             )
         return True
 
+    async def _reject_own_transaction(self, name: str, keys: Sequence[str]) -> None:
+        """A take would wait for the caller's own transaction, and then terminate it. MySQL does not show whether a trigger has locked the key."""
+        for claim in _transactions.kept_claims(name, keys):
+            if _sql.checked(claim) if self._is_mysql else await self._query(_sql.IS_KEY_LOCKED, claim):
+                raise FencingError(
+                    f"this open transaction has used an earlier hold of the same key of {name}, so a take would wait for it: "
+                    "commit before you hold the key again, or put one hold around the whole transaction"
+                )
+
     async def _ticket(self, name: str) -> int | None:
         """None with fencing off. Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor."""
         return None if await self._skips_fence(name) else int(await self._query(_sql.TICKET, name))
@@ -109,15 +120,17 @@ class Fences:
             raise Overtaken(f"another worker has taken the key of {name}, so the lock is acquired again")
         return claim
 
-    async def _take_key(self, name: str, key: str, lock: AnyLock, is_async: bool) -> tuple[Acquisition, str]:
+    async def _take_keys(self, name: str, lock: AnyLock, keys: Sequence[str], is_async: bool) -> tuple[Acquisition, list[str]]:
+        """One ticket serves all keys. If another worker is faster for one of them, all are taken again."""
         _locks.check_mode(lock, is_async)
+        await self._reject_own_transaction(name, keys)
         ticket = await self._ticket(name)
         while True:
             acquisition = await _locks.acquire(name, lock, is_async)
             try:
                 while True:
                     try:
-                        return acquisition, await self._claim(name, key, ticket)
+                        return acquisition, [await self._claim(name, key, ticket) for key in keys]
                     except Overtaken:
                         ticket = await self._query(_sql.TICKET, name)
                         if not await acquisition.is_owned():
@@ -128,34 +141,42 @@ class Fences:
                 await acquisition.release(error)
                 raise
 
-    async def _take_ordered(self, name: str, lock: OrderedLock, is_async: bool) -> tuple[Acquisition, str]:
+    async def _take_ordered(self, name: str, lock: OrderedLock, _keys: Sequence[str], is_async: bool) -> tuple[Acquisition, list[str]]:
         _locks.check_mode(lock, is_async)
         if await self._skips_fence(name):
-            return await _locks.acquire_token(name, lock), ""
+            return await _locks.acquire_token(name, lock), [""]
         while True:
             floor = await self._query(_sql.FLOOR, name)
             acquisition = await _locks.acquire_token(name, lock)
             try:
                 if claim := await self._try_take(_sql.TAKE, name, floor, acquisition.value, self._holder):
-                    return acquisition, claim
+                    return acquisition, [claim]
             except BaseException as error:
                 await acquisition.release(error)
                 raise
             await acquisition.release(None)
 
-    async def _run(self, name: str, key: str, using: Callable[..., object], work: Callable[..., object], require_check: bool, is_async: bool) -> Any:  # noqa: ANN401
-        async def take(ticket: int | None, _is_async: bool) -> tuple[Acquisition, str]:
-            return Acquisition(), await self._claim(name, key, ticket)
+    async def _run(
+        self, name: str, keys: Sequence[str], using: Callable[..., object], work: Callable[..., object], require_check: bool, is_async: bool
+    ) -> Any:  # noqa: ANN401
+        async def take(ticket: int | None, missing: Sequence[str], _is_async: bool) -> tuple[Acquisition, list[str]]:
+            return Acquisition(), [await self._claim(name, key, ticket) for key in missing]
 
-        is_reentry = _claims.held((name, key)) is not None
+        is_reentry = all(_claims.held((name, key)) for key in keys)
+        await self._reject_own_transaction(name, keys)
         while True:
             ticket = None if is_reentry else await self._ticket(name)
-            attempt = Attempt(name, self._hold(name, key, functools.partial(take, ticket), require_check), work)
+            attempt = Attempt(name, self._hold(name, keys, functools.partial(take, ticket), require_check), work)
             with suppress(Overtaken):
                 return await attempt.run((lambda callback: callback()) if is_reentry else using, is_async)
 
 
-def _text(key: Key) -> str:
-    if not isinstance(key, Key):
-        raise TypeError(f"the key must be a str, int or UUID, not {type(key).__name__}")
-    return str(key)
+def _texts(keys: Keys) -> list[str]:
+    """They are sorted, so that two workers meet at their first common key."""
+    given: list[object] = list(keys) if isinstance(keys, list | tuple | Set) else [keys]
+    if not given:
+        raise ValueError('the list of keys is empty: pass at least one, or "" for a lock without keys')
+    for key in given:
+        if not isinstance(key, Key):
+            raise TypeError(f"the key must be a str, int or UUID, not {type(key).__name__}")
+    return sorted(set(map(str, given)))

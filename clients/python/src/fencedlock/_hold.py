@@ -1,7 +1,7 @@
 """The block of code that runs under a lock."""
 
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
@@ -11,8 +11,8 @@ from ._errors import FencingError, NothingChecked
 from ._locks import Acquisition
 
 T = TypeVar("T")
-# Acquires the lock, and returns it with the claim. The argument is true under `async with`.
-Take = Callable[[bool], Awaitable[tuple[Acquisition, str]]]
+# Acquires the lock, and returns it with a claim for each of the keys. The second argument is true under `async with`.
+Take = Callable[[Sequence[str], bool], Awaitable[tuple[Acquisition, list[str]]]]
 
 _log = logging.getLogger("fencedlock")
 # The first hold of each lock that has checked nothing. Only that one warns, so that idle jobs do not flood the log.
@@ -26,13 +26,14 @@ class Hold:
     If `release()` or an unlock function fails, leaving raises its error only if the block succeeded and a transaction that it used is still open.
     """
 
-    _scope: _claims.Scope
-    # The scope of the hold that acquired the lock. It differs from `_scope` after a re-entry.
-    _outermost: _claims.Scope
+    # One for each key.
+    _scopes: list[_claims.Scope]
+    # The scopes of the holds that took these keys. They differ from `_scopes` after a re-entry.
+    _outermost: list[_claims.Scope]
     _acquisition: Acquisition
 
-    def __init__(self, lock_and_key: tuple[str, str], take: Take, extend: Callable[[str], Awaitable[object]], is_mysql: bool, require_check: bool) -> None:
-        self._lock_and_key = lock_and_key
+    def __init__(self, name: str, keys: Sequence[str], take: Take, extend: Callable[[str], Awaitable[object]], is_mysql: bool, require_check: bool) -> None:
+        self._name, self._keys = name, keys
         self._take, self._extend = take, extend
         self._is_mysql = is_mysql
         self._require_check = require_check
@@ -40,8 +41,8 @@ class Hold:
 
     @property
     def claim(self) -> str:
-        """namespace/lock=epoch@holder. It is empty with fencing off."""
-        return self._scope.claim
+        """namespace/lock=epoch@holder, on one line for each key. It is empty with fencing off."""
+        return _claims.union(*(scope.claim for scope in self._scopes))
 
     @property
     def lock_value(self) -> Any:  # noqa: ANN401
@@ -49,13 +50,14 @@ class Hold:
         return self._acquisition.value
 
     def extend(self) -> None:
-        """Restarts the key's `keyRetention`, or raises LostOwnership. It does not extend the application's lock."""
+        """Restarts each key's `keyRetention`, or raises LostOwnership. It does not extend the application's lock."""
         finish(self.aextend())
 
     async def aextend(self) -> None:
-        _losses.refuse(self._outermost)
-        if self.claim:
-            await self._extend(self.claim)
+        _losses.refuse(*self._outermost)
+        for scope in self._scopes:
+            if scope.claim:
+                await self._extend(scope.claim)
 
     @overload
     def check(self, execute: Callable[[str], object]) -> None: ...
@@ -73,37 +75,43 @@ class Hold:
 
     async def acheck(self, execute: Callable[[str], object], work: Callable[[], object] | None = None) -> Any:  # noqa: ANN401
         """`check` for functions that may return an awaitable."""
-        _losses.refuse(self._outermost)
+        _losses.refuse(*self._outermost)
         if not self.claim:
             return await resolve(work()) if work else None
-        return await _check.check(execute, work, (self._outermost, self._scope), self._is_mysql)
+        return await _check.check(execute, work, (*self._outermost, *self._scopes), self._is_mysql)
 
     async def _enter(self, is_async: bool) -> Self:
         if self._used:
             raise FencingError("a Hold can be entered only once: call hold() again")
         self._used = True
-        outer = _claims.held(self._lock_and_key)
-        self._acquisition, claim = (Acquisition(), outer.claim) if outer else await self._take(is_async)
-        self._scope = _claims.Scope(claim, self._lock_and_key, _claims.owner())
-        self._outermost = outer or self._scope
-        _claims.enter(self._scope)
+        outer = {key: scope for key in self._keys if (scope := _claims.held((self._name, key)))}
+        missing = [key for key in self._keys if key not in outer]
+        self._acquisition, taken = await self._take(missing, is_async) if missing else (Acquisition(), [])
+        claims = {key: scope.claim for key, scope in outer.items()} | dict(zip(missing, taken, strict=True))
+        own = {key: _claims.Scope(claims[key], (self._name, key), _claims.owner()) for key in self._keys}
+        self._scopes, self._outermost = list(own.values()), list((own | outer).values())
+        for scope in self._scopes:
+            _claims.enter(scope)
         return self
 
     async def __aenter__(self) -> Self:
         return await self._enter(is_async=True)
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> bool | None:
-        _claims.leave(self._scope)
-        _transactions.end_hold(self._scope)
+        for scope in self._scopes:
+            _claims.leave(scope)
+        _transactions.end_hold(self._scopes)
+        # Each statement has carried the claims of all keys.
+        first = self._scopes[0]
         try:
             # A refusal at COMMIT or at the end of a pipeline passes no cursor.
             _sql.raise_if_refused(error)
-            if error is None and self.claim and not self._scope.has_statement:
+            if error is None and self.claim and not first.has_statement:
                 self._report_idle()
         except FencingError as failure:
             await self._acquisition.release(failure)
             raise
-        is_suppressed = await self._acquisition.release(error, _transactions.is_left_open_by(self._scope))
+        is_suppressed = await self._acquisition.release(error, _transactions.is_left_open_by(first))
         return is_suppressed and not isinstance(error, FencingError)
 
     def __enter__(self) -> Self:
@@ -113,12 +121,12 @@ class Hold:
         return finish(self.__aexit__(kind, error, traceback))
 
     def _report_idle(self) -> None:
-        name = self._lock_and_key[0]
+        name, first = self._name, self._scopes[0]
         message = (
             f"fencedlock: no statement was checked in the hold of {name}. Its writes are not fenced if they use another pool or driver, "
             "run in another thread or without the hold's context, or are committed after the hold."
         )
         if self._require_check:
             raise NothingChecked(message)
-        if self._scope is self._outermost and _first_idle.setdefault(name, self._scope) is self._scope:
+        if self._scopes == self._outermost and _first_idle.setdefault(name, first) is first:
             _log.warning("%s", message)

@@ -20,6 +20,8 @@ T = TypeVar("T")
 _IN_TRANSACTION = 1568
 _NOT_SETTABLE_IN_TRANSACTION = 1766
 _NO_SUCH_SAVEPOINT = 1305
+# It precedes a procedure, and ends with the transaction.
+_CALL_SAVEPOINT = "savepoint fencedlock_call"
 _TRANSACTION_CONTROL = re.compile(r"\s*((?P<begin>begin(?!\s+not\b)|start\s+transaction)|commit|(?P<rollback>rollback(?!(\s+work)?\s+to\b)))\b", re.IGNORECASE)
 _ROLLBACK_TO = re.compile(r"\brollback(\s+work)?\s+to\b", re.IGNORECASE)
 _CHAIN = re.compile(r"\band\s+chain\b", re.IGNORECASE)
@@ -45,6 +47,8 @@ class _Transaction:
     claims: str = ""
     marked_claims: str = ""
     entered_claims: str = ""
+    # The claims of its last statement, if that was a procedure.
+    called_under: str = ""
     # The claims that cannot be newer than its snapshot. None while it cannot have one.
     older_claims: str | None = None
     isolation: str | None = None
@@ -91,12 +95,14 @@ class Session:
         return self._run(statement if isinstance(statement, str) else statement.decode("latin-1"), send, is_unbuffered=any((*options, *kwargs.values())))
 
     def begin(self) -> None:
+        self._check_after_call()
         _raise_if_aborted(self._transaction.failure)
         isolation = None if self._transaction.has_begun else self._transaction.isolation
         self._end(lambda: self._query("begin"))
         self._transaction = _Transaction(has_begun=True, has_only_begun=True, claims=_claims.carry(), isolation=isolation)
 
     def commit(self) -> None:
+        self._check_after_call()
         failure = self._transaction.failure
         self._end(self._rollback if failure else self._commit)
         _raise_if_aborted(failure)
@@ -110,6 +116,7 @@ class Session:
             self._autocommit(value)
             return
         # Turning it on commits.
+        self._check_after_call()
         try:
             if self._transaction.failure:
                 self.commit()
@@ -153,19 +160,22 @@ class Session:
         _losses.refuse_write(lambda: text)
         control = _TRANSACTION_CONTROL.match(text)
         if not (control and control["rollback"]):
+            self._check_after_call()
             _raise_if_aborted(self._transaction.failure)
-        _transactions.use(self, lambda session: session._transaction.has_run)
+        _transactions.use(self, lambda session: session._transaction.has_run, lambda session: session._transaction.claims)
         claims = self._claims_of_statement()
-        must_enter = bool(_sql.checked(claims)) and self._is_guarded(claims) and self._must_enter(text)
+        kind = self._checked_kind(text) if _sql.checked(claims) and self._is_guarded(claims) else None
+        must_enter = kind not in (None, Kind.CONTROL, Kind.SETTING)
         if claims != self._unguarded_for:
             _claims.carry(*_transactions.begun_in(self._connection))
         if must_enter and not self._is_in_transaction():
-            return self._run_in_transaction(text, send, claims, is_unbuffered)
+            return self._run_in_transaction(text, kind, send, claims, is_unbuffered)
         transaction = self._transaction
         if self._is_in_transaction():
             transaction.has_run, transaction.claims = True, _claims.union(transaction.claims, claims)
         if must_enter:
             self._enter(claims)
+            self._mark_call(kind, claims)
             # This session knows more of the snapshot than `check` can find out.
             if text.startswith(_sql.MYSQL_ASK_FRESH):
                 self._query(f"set @fencedlock_fresh_claim = {_sql.mysql_literal(_sql.checked(claims))}")
@@ -246,7 +256,7 @@ class Session:
             self._has_guard = True
         return self._has_guard
 
-    def _must_enter(self, text: str) -> bool:
+    def _checked_kind(self, text: str) -> Kind:
         """For a statement with a checked claim. Rejects one that would do its work unchecked."""
         kind = _mysql_sql.kind(text, lambda: len(self._connection.escape("\\")) > len("'\\'"))
         # After the hold, text may end its transaction, but not continue it without the check.
@@ -255,11 +265,38 @@ class Session:
                 "this statement would end the transaction that checks the hold, as DDL, LOCK TABLES and COMMIT in the middle of the text do: "
                 "run it outside the hold, and use the driver's transaction API"
             )
-        if kind is Kind.CONTROL:
-            return False
-        if self._certain_in != self._connection.thread_id():
+        if kind is not Kind.CONTROL and self._certain_in != self._connection.thread_id():
             self._find_transaction()
-        return kind is not Kind.SETTING
+        return kind
+
+    def _mark_call(self, kind: Kind | None, claims: str) -> None:
+        if kind is Kind.INDIRECT:
+            self._query(_CALL_SAVEPOINT)
+            self._transaction.called_under = claims
+
+    def _check_after_call(self) -> None:
+        """If a procedure has ended the transaction, checks its claims again. No take has preceded its writes if they are still current.
+
+        It runs before whatever follows the procedure, because the application must read the results first. A refusal becomes the transaction's failure.
+        """
+        transaction = self._transaction
+        if transaction.failure or not transaction.called_under:
+            return
+        claims, has_ended = transaction.called_under, False
+        try:
+            self._query(f"release {_CALL_SAVEPOINT}")
+        except self._connection.DatabaseError as error:
+            if error.args[:1] != (_NO_SUCH_SAVEPOINT,):
+                raise
+            has_ended = True
+        transaction.called_under = ""
+        if has_ended:
+            _unfenced.warn_of_procedure()
+            transaction.entered_claims = ""
+            try:
+                self._enter(claims)
+            except Exception as error:
+                transaction.failure = error
 
     def _find_transaction(self) -> None:
         """An error, a procedure or a new connection may have ended the transaction, and unrecognised text may have begun one."""
@@ -302,16 +339,20 @@ class Session:
             raise _sql.stale_snapshot("it has run a statement, so its snapshot may be older than the take")
         transaction.older_claims = _claims.union(transaction.older_claims, claims)
 
-    def _run_in_transaction(self, text: str, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
+    def _run_in_transaction(self, text: str, kind: Kind | None, send: Callable[[], T], claims: str, is_unbuffered: bool) -> T:
         """In autocommit mode, the lock of `enter` would end before the statement."""
         if is_unbuffered:
             raise FencingError("in autocommit mode, a hold cannot commit after an unbuffered cursor's statement: begin a transaction first")
         try:
             self._query("begin")
             self._enter(claims)
+            self._mark_call(kind, claims)
             self._note(text, claims)
             result = self._checked(send)
             results = _mysql_results.read_all(self._connection)
+            self._check_after_call()
+            if self._transaction.failure:
+                raise self._transaction.failure
             self._commit()
         except BaseException:
             with suppress(Exception):

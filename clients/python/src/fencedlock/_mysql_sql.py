@@ -23,12 +23,16 @@ _IMPLICIT_COMMIT = re.compile(
     r"|(analyze|check|optimize|repair)( \w+)? tables?|flush|reset|cache|load index|change|(start|stop) (slave|replica|all)|set (password|default role))\b",
     _FLAGS,
 )
+# MariaDB runs compound statements outside routines too.
+_INDIRECT = re.compile(r"(call|execute|begin not|if|case|loop|while|repeat|for|declare)\b", _FLAGS)
 _NEXT_ISOLATION = re.compile(rf"{_START}set\s+transaction\b[^;]*\bisolation\s+level\s+(?P<level>\w+)", _FLAGS)
 
 
 class Kind(enum.Enum):
     # It may read or write.
     QUERY = enum.auto()
+    # It runs other statements, which may commit.
+    INDIRECT = enum.auto()
     # It reads and writes no table.
     SETTING = enum.auto()
     # It only begins or ends a transaction, or rolls back to a savepoint.
@@ -47,6 +51,8 @@ def kind(text: str, backslash_escapes: Callable[[], bool]) -> Kind:
         return Kind.CONTROL
     if any(_IMPLICIT_COMMIT.match(part) or (len(statements) > 1 and _may_end_check(part)) for part in statements):
         return Kind.COMMITS
+    if any(map(_INDIRECT.match, statements)):
+        return Kind.INDIRECT
     return Kind.SETTING if all(map(is_setting, statements)) else Kind.QUERY
 
 

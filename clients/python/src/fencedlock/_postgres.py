@@ -1,15 +1,17 @@
 """What the drivers for PostgreSQL have in common."""
 
 import functools
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
 from . import _claims, _losses, _sql, _transactions, _unfenced
 
 # Runs a statement with parameters in the transaction of the application's. If `_sql.has_value`, it returns that value.
-Send = Callable[..., Awaitable[Any]]
+Send = Callable[..., Coroutine[Any, Any, Any]]
+# What must follow the application's statement, unless that has ended or aborted the transaction.
+After = Callable[[], Coroutine[Any, Any, object]]
 
 
 @dataclass
@@ -44,9 +46,13 @@ class Plan:
     read: str | None = None
     # True for a statement such as SAVEPOINT. It gets all claims, so that a rollback to it loses none. It writes nothing, and `enter` would take the snapshot.
     is_setting: bool = False
+    # True if the check must follow the statement.
+    is_late: bool = False
 
-    async def before(self, send: Send) -> str | None:
-        """Sends the claims, and returns the statement to run after the application's. They are repeated, because a rollback to a savepoint undoes them."""
+    async def before(self, send: Send) -> After | None:
+        """Sends the claims. They are repeated for each statement, because a rollback to a savepoint undoes them."""
+        if self.is_late:
+            return functools.partial(replace(self, is_late=False).before, send)
         earlier = await self._earlier_claims(send)
         own = _claims.union(self.claims, _claims.still_held(earlier), _sql.checked(earlier)) if self.claims else earlier
         claims = self.record.claims = _claims.union(own, earlier)
@@ -61,7 +67,7 @@ class Plan:
             await send(_sql.set_claim(claims))
             return None
         _claims.carry(*self.begun_in)
-        return None if self.is_setting or claims == own else _sql.set_claim(claims)
+        return None if self.is_setting or claims == own else functools.partial(send, _sql.set_claim(claims))
 
     async def _earlier_claims(self, send: Send) -> str:
         if not self.read:
@@ -84,26 +90,31 @@ class Plan:
         return record.has_guard
 
 
+def _claims_of(connection: object) -> str:
+    record = _records.get(connection)
+    return f"{record.claims}\n{record.entered}" if record else ""
+
+
 def plan(connection: Any, statement: Callable[[], str], is_in_transaction: Callable[[Any], bool]) -> Plan | None:  # noqa: ANN401
     """Runs before each statement. Returns None if that is to be sent unchanged."""
     _losses.refuse_write(statement)
-    _transactions.use(connection, is_in_transaction)
+    _transactions.use(connection, is_in_transaction, _claims_of)
     begun_in = tuple(_transactions.begun_in(connection))
     record = _records.get(connection)
     if record and (record.claims or record.entered) and not is_in_transaction(connection):
         record.claims = record.entered = ""
     if not (claims := _claims.current(*begun_in)):
         # Triggers find the transaction's claims themselves.
-        if record and (record.entered or _sql.checked(record.claims)) and _sql.needs_check_after_hold(statement()):
-            return Plan(record, "", read=_sql.READ_TRANSACTION)
+        if record and (record.entered or _sql.checked(record.claims)) and (moment := _sql.check_after_hold(statement())):
+            return Plan(record, "", read=_sql.READ_TRANSACTION, is_late=moment is _sql.Moment.AFTER)
         return None
-    if not _sql.needs_claim(text := statement(), claims):
+    if not _sql.needs_claim(text := statement()):
         return None
     record = record or _records.setdefault(connection, _Record())
     rest = _sql.after_setting(text)
     # READ_TRANSACTION takes a snapshot, which SET TRANSACTION and LOCK must precede. So does `enter`, which the statements after them need.
     read = _sql.READ_TRANSACTION if rest is None or (rest and _sql.checked(claims)) else _sql.SHOW_CLAIM
-    return Plan(record, claims, begun_in, None if _claims.includes(claims, f"{record.claims}\n{record.entered}") else read, is_setting=rest == "")
+    return Plan(record, claims, begun_in, None if _claims.includes(claims, _claims_of(connection)) else read, is_setting=rest == "")
 
 
 def after_begin(connection: Any) -> str | None:  # noqa: ANN401

@@ -1,5 +1,6 @@
 """The statements and SQLSTATEs of PostgreSQL, in whose terms the protocol is written, and MySQL's equivalents."""
 
+import enum
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +22,9 @@ TAKE_KEY = "select fencedlock.take_key(%s, %s, %s)"
 EXTEND_KEY = "select fencedlock.extend_key(%s, %s)"
 FLOOR = "select fencedlock.floor(%s)"
 TAKE = "select fencedlock.take(%s, %s, %s, %s)"
+# True if a take would wait for a transaction that has this claim.
+IS_KEY_LOCKED = """select exists (select from pg_catalog.pg_locks where locktype = 'advisory' and mode = 'ShareLock' and granted and objsubid = 1
+  and (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(%s, 0))"""
 # True if the lock has no guard that enforces. It needs no privilege, and an opened guard counts as enforcing for a role that may not read its state.
 MAY_SKIP_FENCE = """select count(*) = 0 from pg_catalog.pg_proc g
   join pg_catalog.pg_namespace n on n.oid = g.pronamespace and n.nspname = 'fencedlock'
@@ -86,11 +90,14 @@ _TRANSACTION_CONTROL = re.compile(
 _MAINTENANCE = re.compile(rf"{_BLANK}(vacuum|reindex|(create|drop)\s+(unique\s+)?index)\b[^;]*;?\s*", re.IGNORECASE)
 _DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use the driver's transaction API"
 _WITHOUT_SNAPSHOT = re.compile(r"\s*(set|lock|savepoint|release|show)\b[^;]*;?\s*(?P<rest>.*)", re.IGNORECASE | re.DOTALL)
-# These three are for statements in lower case with single spaces.
-_CONTROL_OR_BEFORE_SNAPSHOT = re.compile(r"(begin|start|commit|end|abort|rollback|prepare transaction|lock)\b|(re)?set (local |session )?transaction")
+# These four are for statements in lower case with single spaces.
+_BEFORE_SNAPSHOT = re.compile(r"(begin|start|lock)\b|(re)?set (local |session )?transaction")
+_ENDING = re.compile(r"(commit|end|abort|rollback|prepare transaction)\b")
 _SETTING = re.compile(r"(set|reset|savepoint|release|show)\b")
 _ROLLBACK_TO = re.compile(r"rollback( work| transaction)? to\b ?(savepoint\b ?)?(?P<name>.*)")
 _END_IN_THE_MIDDLE = re.compile(r"(^|;)\s*(end|prepare\s+transaction)\b[^;]*;\s*\S", re.IGNORECASE)
+# The END of such a function's body looks like a statement.
+_ATOMIC_BODY = re.compile(r"\bbegin\s+atomic\s++(.*?;\s*+)??end\b", re.IGNORECASE | re.DOTALL)
 _WRITE = re.compile(r"(^|;)\s*(insert|update|delete|merge|replace|truncate|call|copy)\b|[()]\s*(insert|update|delete|merge)\s", re.IGNORECASE)
 
 _NOT_IN_NAME = r"(?<![0-9A-Za-z_$\x80-\U0010ffff])"
@@ -103,6 +110,13 @@ _QUOTE_REST = {
     "e'": re.compile(r"(?:[^'\\]++|\\.|'')*+'", re.DOTALL),
 }
 _COMMENT_MARK = re.compile(r"/\*|\*/")
+
+
+class Moment(enum.Enum):
+    """When a transaction is checked, relative to a statement."""
+
+    BEFORE = enum.auto()
+    AFTER = enum.auto()
 
 
 def has_value(statement: str) -> bool:
@@ -154,13 +168,17 @@ def _code(sql: str) -> str:
     return "".join(parts) + sql[position:]
 
 
-def needs_claim(statement: str, claims: str) -> bool:
+def needs_claim(statement: str) -> bool:
     """False for maintenance, which writes no rows and may be unable to run in a transaction. Refuses a statement that would drop the claim."""
     code = _code(statement)
-    # END also closes a function's body, so it is rejected only where no trigger can refuse what follows.
-    if _TRANSACTION_CONTROL.search(code) or (checked(claims) and _END_IN_THE_MIDDLE.search(code)):
+    if _TRANSACTION_CONTROL.search(code) or _END_IN_THE_MIDDLE.search(_ATOMIC_BODY.sub("", code)):
         raise FencingError(_DROPS_CLAIM)
     return not _MAINTENANCE.fullmatch(code)
+
+
+def repeated(statement: str) -> str:
+    """The text that stands for `executemany`, where a statement's end precedes its next start."""
+    return f"{statement}\n;{statement}" if ";" in statement else statement
 
 
 def after_setting(statement: str) -> str | None:
@@ -169,14 +187,22 @@ def after_setting(statement: str) -> str | None:
     return match["rest"] if match else None
 
 
-def needs_check_after_hold(statement: str) -> bool:
-    """False if the text has only settings, or a query before it could break it. Refuses text that continues after it may have undone the check."""
+def check_after_hold(statement: str) -> Moment | None:
+    """None if the text runs no query in the open transaction. Refuses text that continues after it may have undone the check.
+
+    The check takes the snapshot, which LOCK and SET TRANSACTION must precede. It may follow them and their writes, unless the text also commits:
+    a claim that is current then has been so all the time.
+    """
     parts = [" ".join(words) for part in _code(statement).lower().split(";") if (words := part.split())]
     for index, part in enumerate(parts[:-1]):
         if (rollback := _ROLLBACK_TO.match(part)) and f"savepoint {rollback['name']}" not in parts[:index]:
             raise FencingError(_DROPS_CLAIM)
-    first = next((part for part in parts if not _SETTING.match(part) or _CONTROL_OR_BEFORE_SNAPSHOT.match(part)), None)
-    return first is not None and not _CONTROL_OR_BEFORE_SNAPSHOT.match(first)
+    parts = [part for part in parts if not _ROLLBACK_TO.match(part)]
+    end = next((index for index, part in enumerate(parts) if _ENDING.match(part)), len(parts))
+    query = next((index for index, part in enumerate(parts[:end]) if not (_SETTING.match(part) or _BEFORE_SNAPSHOT.match(part))), None)
+    if query is None:
+        return None
+    return Moment.AFTER if end == len(parts) and any(map(_BEFORE_SNAPSHOT.match, parts[:query])) else Moment.BEFORE
 
 
 def is_write(statement: str) -> bool:

@@ -3,15 +3,39 @@
 Most drivers do not report a commit. So a connection's transaction counts as the hold's until someone outside the hold uses the connection.
 """
 
-from collections.abc import Callable
-from typing import Any, TypeVar
-from weakref import WeakKeyDictionary
+import os
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple, TypeVar
+from weakref import WeakKeyDictionary, ref
 
 from . import _claims
 
 C = TypeVar("C")
 
-_last_uses: WeakKeyDictionary[Any, tuple[tuple[_claims.Scope, ...], Callable[[Any], bool]]] = WeakKeyDictionary()
+
+class _Use(NamedTuple):
+    scopes: tuple[_claims.Scope, ...]
+    is_in_transaction: Callable[[Any], bool]
+    # The claims that the connection's transaction may have.
+    claims_of: Callable[[Any], str]
+
+
+class _LeftOpen(NamedTuple):
+    """A transaction that has outlasted a hold."""
+
+    scope: _claims.Scope
+    connection: ref[Any]
+    use: _Use
+    process: int
+
+    def may_keep_claim(self) -> bool:
+        connection = self.connection() if self.process == os.getpid() else None
+        return connection is not None and self.use.is_in_transaction(connection) and _claims.includes(self.use.claims_of(connection), self.scope.claim)
+
+
+_last_uses: WeakKeyDictionary[Any, _Use] = WeakKeyDictionary()
+# By the task or thread of their holds.
+_left_open: WeakKeyDictionary[Any, list[_LeftOpen]] = WeakKeyDictionary()
 # The holds in which a framework has begun a connection's transaction, before the driver has seen a statement of it.
 _begun_in: WeakKeyDictionary[Any, tuple[_claims.Scope, ...]] = WeakKeyDictionary()
 # Integrations add functions that learn of the end of each hold, in its context.
@@ -30,25 +54,39 @@ def begun_in(connection: object) -> list[_claims.Scope]:
     return [scope for scope in _begun_in.get(connection, ()) if scope.claim and not scope.ended]
 
 
-def end_hold(scope: _claims.Scope) -> None:
-    for listener in end_listeners:
-        listener(scope)
+def end_hold(scopes: Sequence[_claims.Scope]) -> None:
+    for scope in scopes:
+        for listener in end_listeners:
+            listener(scope)
+    process, owner = _claims.owner()
+    added = [_LeftOpen(scope, ref(connection), last, process) for connection, last in _open_after(scopes[0]) for scope in scopes if scope.claim]
+    if added or owner in _left_open:
+        _left_open[owner] = [left for left in (*_left_open.get(owner, ()), *added) if left.may_keep_claim()]
 
 
-def use(connection: C, is_in_transaction: Callable[[C], bool]) -> None:
+def kept_claims(name: str, keys: Sequence[str]) -> list[str]:
+    """The claims of this task's or thread's earlier holds of these keys, if their transactions may still be open. Keys that it holds now are left out."""
+    wanted = {(name, key) for key in keys if not _claims.held((name, key))}
+    return [left.scope.claim for left in _left_open.get(_claims.owner()[1], ()) if left.scope.lock_and_key in wanted and left.may_keep_claim()]
+
+
+def use(connection: C, is_in_transaction: Callable[[C], bool], claims_of: Callable[[C], str] = lambda _: "") -> None:
     """Runs before each statement. A read counts too, because an ORM may write its result later, and a function may write."""
     scopes = _claims.scopes.get()
     if scopes:
-        _last_uses[connection] = scopes, is_in_transaction
+        _last_uses[connection] = _Use(scopes, is_in_transaction, claims_of)
     else:
         _last_uses.pop(connection, None)
 
 
 def is_left_open_by(scope: _claims.Scope) -> bool:
+    return any(_open_after(scope))
+
+
+def _open_after(scope: _claims.Scope) -> Iterator[tuple[object, _Use]]:
     # Unlike iteration, keyrefs() is safe while other threads use their connections.
     for reference in _last_uses.keyrefs():
         connection = reference()
         last = None if connection is None else _last_uses.get(connection)
-        if last and scope in last[0] and last[1](connection):
-            return True
-    return False
+        if last and scope in last.scopes and last.is_in_transaction(connection):
+            yield connection, last

@@ -60,7 +60,7 @@ async def _claimed(connection: Any, query: str) -> AsyncIterator[None]:
             finally:
                 if after and _is_in_transaction(connection):
                     with suppress(asyncpg.InFailedSQLTransactionError):
-                        await _send(connection, after)
+                        await after()
         else:
             try:
                 await dataclasses.replace(plan, read=None).before(functools.partial(_begin_and_send, connection))
@@ -166,9 +166,9 @@ class Connection(asyncpg.Connection):  # type: ignore[misc]
             await super().reset(**kwargs)
 
     async def prepare(self, query: str, **kwargs: Any) -> Any:
-        if claims := _claims.current():
+        if _claims.current():
             # Rejects transaction control before the server rejects the text for a less helpful reason.
-            _sql.needs_claim(query, claims)
+            _sql.needs_claim(query)
         statement = await super().prepare(query, **kwargs)
         statement.__class__ = _PreparedStatement
         return statement

@@ -44,12 +44,12 @@ def _has_failed(connection: _AnyConnection) -> bool:
     return connection.info.transaction_status == TransactionStatus.INERROR
 
 
-def _plan(connection: _AnyConnection, query: object) -> _postgres.Plan | None:
+def _plan(connection: _AnyConnection, query: object, is_repeated: bool) -> _postgres.Plan | None:
     def text() -> str:
         plain = query.as_string(connection) if isinstance(query, Composable) else query
         return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
 
-    plan = _postgres.plan(connection, text, _is_in_transaction)
+    plan = _postgres.plan(connection, (lambda: _sql.repeated(text())) if is_repeated else text, _is_in_transaction)
     return None if _has_failed(connection) else plan
 
 
@@ -78,10 +78,10 @@ class Cursor(psycopg.Cursor[Row]):
     """A `cursor_factory` that sends the current claims with each statement."""
 
     @contextmanager
-    def _claimed(self, query: object) -> Iterator[None]:
+    def _claimed(self, query: object, is_repeated: bool = False) -> Iterator[None]:
         connection = self.connection
         with _thread_locks.setdefault(connection, threading.RLock()), _sql.refusals():
-            plan = _plan(connection, query)
+            plan = _plan(connection, query, is_repeated)
             if not plan:
                 yield
                 return
@@ -91,14 +91,14 @@ class Cursor(psycopg.Cursor[Row]):
                     yield
                 finally:
                     if after and _is_in_transaction(connection) and not _has_failed(connection):
-                        finish(_send(connection, after))
+                        finish(after())
 
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
         with self._claimed(query):
             return super().execute(query, *args, **kwargs)
 
     def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
-        with self._claimed(query):
+        with self._claimed(query, is_repeated=True):
             super().executemany(query, *args, **kwargs)
 
     def stream(self, query: Any, *args: Any, **kwargs: Any) -> Iterator[Row]:
@@ -115,11 +115,11 @@ class AsyncCursor(psycopg.AsyncCursor[Row]):
     """`Cursor` for an AsyncConnection."""
 
     @asynccontextmanager
-    async def _claimed(self, query: object) -> AsyncIterator[None]:
+    async def _claimed(self, query: object, is_repeated: bool = False) -> AsyncIterator[None]:
         connection = self.connection
         async with _task_locks.setdefault(connection, asyncio.Lock()):
             with _sql.refusals():
-                plan = _plan(connection, query)
+                plan = _plan(connection, query, is_repeated)
                 if not plan:
                     yield
                     return
@@ -129,14 +129,14 @@ class AsyncCursor(psycopg.AsyncCursor[Row]):
                         yield
                     finally:
                         if after and _is_in_transaction(connection) and not _has_failed(connection):
-                            await _send(connection, after)
+                            await after()
 
     async def execute(self, query: Any, *args: Any, **kwargs: Any) -> Self:
         async with self._claimed(query):
             return await super().execute(query, *args, **kwargs)
 
     async def executemany(self, query: Any, *args: Any, **kwargs: Any) -> None:
-        async with self._claimed(query):
+        async with self._claimed(query, is_repeated=True):
             await super().executemany(query, *args, **kwargs)
 
     async def stream(self, query: Any, *args: Any, **kwargs: Any) -> AsyncIterator[Row]:

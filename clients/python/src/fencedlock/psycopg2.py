@@ -46,13 +46,13 @@ def _is_in_transaction(connection: Any) -> bool:
 
 
 @contextmanager
-def _claimed(connection: Any, query: object) -> Iterator[None]:
+def _claimed(connection: Any, query: object, is_repeated: bool = False) -> Iterator[None]:
     def text() -> str:
         plain = query.as_string(connection) if isinstance(query, Composable) else query
         return plain.decode(errors="replace") if isinstance(plain, bytes) else str(plain)
 
     with _thread_locks.setdefault(connection, threading.RLock()), _sql.refusals():
-        plan = _postgres.plan(connection, text, _is_in_transaction)
+        plan = _postgres.plan(connection, (lambda: _sql.repeated(text())) if is_repeated else text, _is_in_transaction)
         status = _status(connection)
         # A failed transaction accepts only a rollback.
         if not plan or status == extensions.TRANSACTION_STATUS_INERROR:
@@ -68,10 +68,10 @@ def _claimed(connection: Any, query: object) -> Iterator[None]:
                 yield
             finally:
                 if after and _status(connection) == extensions.TRANSACTION_STATUS_INTRANS:
-                    _send(connection, after)
+                    finish(after())
 
 
-def _prepare(connection: Any, plan: _postgres.Plan, begin: str = "") -> str | None:
+def _prepare(connection: Any, plan: _postgres.Plan, begin: str = "") -> _postgres.After | None:
     """`begin` travels with the first statement."""
 
     async def send(statement: str, *parameters: str) -> Any:
@@ -107,7 +107,7 @@ class _Cursor(extensions.cursor):  # type: ignore[misc]
             return super().execute(query, *args, **kwargs)
 
     def executemany(self, query: Any, *args: Any, **kwargs: Any) -> Any:
-        with _claimed(self.connection, query):
+        with _claimed(self.connection, query, is_repeated=True):
             return super().executemany(query, *args, **kwargs)
 
     def callproc(self, *args: Any, **kwargs: Any) -> Any:

@@ -27,6 +27,22 @@ module Fencedlock
       raise unless GuardErrors.kind(e) == :fence_moved
     end
 
+    # Returns a claim for each key, or nil if another take came first. Each take commits before the next begins, so takes cannot deadlock.
+    def take_keys(name, ticket, keys)
+      keys.map { |key| take(:take_checked, name, ticket, key) || break }
+    end
+
+    # A take would wait for the caller's own transaction, and then terminate it.
+    def reject_own_transaction(name, keys)
+      return unless @pool.active_connection?
+
+      earlier = @pool.with_connection { |adapter| adapter.fencedlock_session.transaction_scopes }.select { |scope| scope.holds_any?(name, keys) }
+      return if earlier.none? { |scope| with_idle_session { |session| session.key_locked?(scope) } }
+
+      raise Error, "this open transaction has used an earlier hold of the same key of #{name}, so a take would wait for it: " \
+                   'commit before you hold the key again, or put one hold around the whole transaction'
+    end
+
     def pool?(pool)
       @pool.equal?(pool)
     end

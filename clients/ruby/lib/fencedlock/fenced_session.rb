@@ -55,6 +55,10 @@ module Fencedlock
       @adapter.lock.synchronize { @scopes.join if in_transaction? }
     end
 
+    def transaction_scopes
+      in_transaction? ? @scopes.all : []
+    end
+
     # Since Rails 7.1, a statement that is marked as retryable is sent again on a new connection, which has no claim.
     def forbid_retry
       raise ActiveRecord::ConnectionNotEstablished, 'the connection was lost, and fencedlock does not repeat a statement without its claim' if @is_sending

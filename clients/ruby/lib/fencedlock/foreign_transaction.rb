@@ -9,6 +9,8 @@ module Fencedlock
   class ForeignTransaction
     # PostgreSQL rejects a savepoint outside a transaction, and MySQL its release.
     NO_TRANSACTION = ['25P01', 1305].freeze
+    ENDED_EARLY = 'the transaction ended inside check, so its later statements were not fenced: ' \
+                  "commit after check. On MySQL, also remove DDL and LOCK TABLES from the block, and let a deadlock's error leave it"
 
     def initialize(run)
       @run = run
@@ -31,10 +33,21 @@ module Fencedlock
       raise Error, 'check needs an open transaction: begin one first, and pass a function that runs SQL on its connection'
     end
 
+    # The check ends with the transaction. `test` needs a savepoint or a setting that ends with it too.
+    def require_same_transaction(test)
+      @run.call(test)
+    rescue StandardError => e
+      raise unless NO_TRANSACTION.include?(GuardErrors.code(e))
+
+      raise Error, ENDED_EARLY
+    end
+
     # The claims end with the transaction.
     class Postgres < ForeignTransaction
       ALL_CLAIMS = "(SELECT string_agg(DISTINCT claim, chr(10)) FROM unnest(string_to_array(concat(current_setting('fencedlock.claim', true), " \
                    "chr(10), %s), chr(10))) claim WHERE claim <> '')"
+      REQUIRE_CLAIMS = "DO $$ BEGIN IF (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array(%s, chr(10))) " \
+                       "IS NOT TRUE THEN RAISE 'the transaction has lost its claim' USING errcode = '25P01'; END IF; END $$"
 
       private
 
@@ -42,6 +55,11 @@ module Fencedlock
         all = format(ALL_CLAIMS, SqlText.postgres_literal(claims))
         @run.call(Claims.checked(claims).any? ? "SELECT fencedlock.enter(#{all})" : "SELECT set_config('fencedlock.claim', #{all}, true)")
         yield
+      rescue Exception # rubocop:disable Lint/RescueException
+        has_failed = true
+        raise
+      ensure
+        require_same_transaction(format(REQUIRE_CLAIMS, SqlText.postgres_literal(claims))) unless has_failed
       end
     end
 
@@ -58,8 +76,6 @@ module Fencedlock
                            "(SELECT IF(@fencedlock_savepoints IS NULL, #{FRESH}, SUBSTRING_INDEX(CONCAT_WS(x'0a', %s, #{FRESH}), x'0a', 256)) UNION ALL " \
                            "SELECT NULL FROM dual WHERE @fencedlock_savepoints IS NOT NULL AND NOT (@fencedlock_savepoints <=> #{SAVEPOINTS}))".freeze
       TOO_MANY_ROWS = 1242
-      ENDED_EARLY = 'the transaction ended inside check, so its later statements were not fenced: ' \
-                    "remove COMMIT, DDL and LOCK TABLES from the block, and let a deadlock's error leave it"
 
       private
 
@@ -73,7 +89,7 @@ module Fencedlock
           raise
         ensure
           finish(claims, failure, has_entered)
-          require_same_transaction if @savepoint && !failure
+          require_same_transaction("RELEASE #{@savepoint}") if @savepoint && !failure
         end
       end
 
@@ -96,15 +112,6 @@ module Fencedlock
         raise unless GuardErrors.code(e) == TOO_MANY_ROWS
 
         raise StaleSnapshot, "#{GuardErrors::STALE_SNAPSHOT_REMEDY}: it has used a table before check, so its snapshot may be older than the take", cause: nil
-      end
-
-      # The lock of `enter` ends with the transaction, and so does the savepoint.
-      def require_same_transaction
-        @run.call("RELEASE #{@savepoint}")
-      rescue StandardError => e
-        raise unless NO_TRANSACTION.include?(GuardErrors.code(e))
-
-        raise Error, ENDED_EARLY
       end
 
       # An error here means that the connection is unusable, and must not hide the block's.

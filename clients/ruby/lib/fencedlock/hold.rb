@@ -6,22 +6,22 @@ require 'socket'
 module Fencedlock
   # Acquires the application's lock and takes its fence. `Fencedlock.hold` yields one.
   class Hold
-    def initialize(name, key, lock, database, require_check:)
+    def initialize(name, keys, lock, database, require_check:)
       @name = name
-      @key = key
+      @keys = keys
       @lock = lock
       @database = database
       @require_check = require_check
     end
 
-    # namespace/lock=epoch@holder, or "" if fencing is off.
+    # namespace/lock=epoch@holder, on one line for each key, or "" if fencing is off.
     def claim
-      @scope.claim
+      claims.join("\n")
     end
 
-    # Restarts the key's `keyRetention`, or raises LostOwnership. It does not extend the application's lock.
+    # Restarts each key's `keyRetention`, or raises LostOwnership. It does not extend the application's lock.
     def extend_retention
-      @database.call(:extend_key, @name, claim) unless claim.empty?
+      claims.each { |claim| @database.call(:extend_key, @name, claim) }
       nil
     end
 
@@ -34,20 +34,20 @@ module Fencedlock
     def check(run, &work)
       raise ArgumentError, 'check needs a function that runs SQL, such as connection.method(:query), and a block' unless run.respond_to?(:call) && work
 
-      claims = Claims.text(@scopes)
-      transaction = @scope.database.foreign_transaction(run)
-      return yield if claims.empty? || transaction.nil?
+      text = Claims.text(@scopes)
+      transaction = @own.last.database.foreign_transaction(run)
+      return yield if text.empty? || transaction.nil?
 
       @scopes.each(&:count_statement)
-      transaction.check(claims, &work)
+      transaction.check(text, &work)
     end
 
     # A fiber that already holds the key keeps its claim, even one that is no longer current.
     def run(ordered:, &work) # :nodoc:
       raise ArgumentError, 'a hold needs a block' unless work
 
-      @scope = Claims.scopes.find { |scope| scope.reentered_by?([@name, @key]) }
-      return reenter(&work) if @scope
+      find_running_holds
+      return reenter(&work) if @missing.empty?
       return without_fence(&work) if Fencedlock.config.fencing == :off
 
       ordered ? with_token(&work) : with_ticket(&work)
@@ -55,27 +55,38 @@ module Fencedlock
 
     private
 
+    # `@own` gets one scope for each key, beginning with those that are held already.
+    def find_running_holds
+      @own = @keys.filter_map { |key| Claims.scopes.find { |scope| scope.reentered_by?([@name, key]) } }
+      @missing = @keys - @own.map { |scope| scope.lock_and_key.last }
+    end
+
+    def claims
+      @own.map(&:claim).reject(&:empty?)
+    end
+
     # The outer hold logs the warning.
     def reenter
       @scopes = Claims.scopes
-      @require_check ? IdleHold.watch(@scope, require_check: true) { yield self } : yield(self)
+      @require_check ? IdleHold.watch(@own.last, require_check: true) { yield self } : yield(self)
     end
 
     def without_fence(&work)
       OffMode.check(@database, @name)
-      acquire(work) { '' }
+      acquire(work) { @missing.map { '' } }
     end
 
     # Each ticket is read before the lock is acquired or checked. Otherwise a former owner could displace its successor.
     def with_ticket(&work)
+      @database.reject_own_transaction(@name, @missing)
       ticket = @database.call(:ticket, @name)
       acquire(work) do
-        until (claim = @database.take(:take_checked, @name, Integer(ticket), @key))
+        until (taken = @database.take_keys(@name, Integer(ticket), @missing))
           ticket = @database.call(:ticket, @name)
           clear_query_caches
           break unless @lock.owned?
         end
-        claim
+        taken
       end
     end
 
@@ -87,11 +98,11 @@ module Fencedlock
 
         claim = @database.take(:take, @name, Integer(floor), token, holder)
         floor = @database.call(:floor, @name) unless claim
-        claim
+        claim && [claim]
       end
     end
 
-    # Runs `work` under the lock, with the claim that the block returns. If that is nil, releases the lock and starts again.
+    # Runs `work` under the lock, with the claims that the block returns. If that is nil, releases the lock and starts again.
     def acquire(work)
       result = nil
       must_acquire = true
@@ -99,22 +110,23 @@ module Fencedlock
       while must_acquire
         must_acquire = false
         clear_query_caches
-        @lock.synchronize(uncommitted: -> { @scope && @database.transaction_open? }) do |token|
-          claim = yield token
-          must_acquire = claim.nil?
-          result = enter(claim, work) if claim
+        @lock.synchronize(uncommitted: -> { @scopes && @database.transaction_open? }) do |token|
+          taken = yield token
+          must_acquire = taken.nil?
+          result = enter(taken, work) if taken
         end
       end
       result
     end
 
-    def enter(claim, work)
+    def enter(taken, work)
       clear_query_caches
-      @scope = Scope.new(claim, [@name, @key], @database)
-      @scope.enter do
+      added = @missing.zip(taken).map { |key, claim| Scope.new(claim, [@name, key], @database) }
+      @own += added
+      Scope.enter(added) do
         @scopes = Claims.scopes
         @database.join_transaction
-        IdleHold.watch(@scope, require_check: @require_check) { work.call(self) }
+        IdleHold.watch(added.last, require_check: @require_check) { work.call(self) }
       end
     end
 

@@ -14,11 +14,11 @@ module Fencedlock
                  "and use Active Record's transaction API"
     UNSEEN_TRANSACTION = "this connection has autocommit off, or a transaction that Active Record did not begin: use Active Record's transaction API"
 
-    # Active Record and applications ask mysql2 for these values after a statement. The library's COMMIT would reset them.
+    # Active Record and applications ask mysql2 for these values after a statement. The library's own statements would reset them.
     module KeptCounts
-      def fencedlock_commit
+      def fencedlock_keep_counts
         counts = [fencedlock_row_count, last_id]
-        query('COMMIT')
+        yield
         @fencedlock_counts = counts
       end
 
@@ -110,9 +110,14 @@ module Fencedlock
 
     # It bypasses Active Record, whose later versions keep the row count of the last statement themselves.
     def commit_own_transaction
-      driver = @adapter.fencedlock_driver
-      with_driver_errors { driver.respond_to?(:last_id) ? driver.extend(KeptCounts).fencedlock_commit : driver.query('COMMIT') }
+      keeping_counts { |driver| driver.query('COMMIT') }
       true
+    end
+
+    # Yields the driver's connection.
+    def keeping_counts
+      driver = @adapter.fencedlock_driver
+      with_driver_errors { driver.respond_to?(:last_id) ? driver.extend(KeptCounts).fencedlock_keep_counts { yield driver } : yield(driver) }
     end
 
     # Otherwise the connection's next user would continue the transaction.

@@ -4,6 +4,7 @@ require_relative 'fenced_session'
 require_relative 'sql_text'
 require_relative 'mysql_check'
 require_relative 'mysql_off_mode'
+require_relative 'mysql_procedure'
 require_relative 'mysql_snapshot'
 require_relative 'mysql_text'
 
@@ -12,6 +13,7 @@ module Fencedlock
   class MysqlSession < FencedSession
     include MysqlCheck
     include MysqlOffMode
+    include MysqlProcedure
 
     FUNCTIONS = %i[ticket take_checked take_key extend_key].freeze
     # MariaDB tells whether a transaction is open. In an open one, MySQL rejects the whole statement with IN_TRANSACTION because of its last
@@ -47,6 +49,11 @@ module Fencedlock
 
       # Since Rails 7.1, the driver's connection exists only after the first statement.
       select_value("CALL fencedlock.#{function}(#{quote_list(arguments)})").tap { reject_driver_reconnect }
+    end
+
+    # For a scope of an open transaction. MySQL does not show whether a trigger has locked the key.
+    def key_locked?(scope)
+      scope.checked? && scope.statements.positive?
     end
 
     def foreign_transaction
@@ -121,7 +128,7 @@ module Fencedlock
     # Nothing may follow the statement, because Active Record reads the driver's `last_id` afterwards. The next statement removes the claim.
     def with_claims(scopes, sql, &statement)
       claims = Claims.text(scopes)
-      return with_check(scopes, claims, &statement) if register_statement(scopes, claims, sql)
+      return with_check(scopes, claims) { text_kind(sql) == :call ? call_procedure(claims, &statement) : yield } if register_statement(scopes, claims, sql)
 
       send_claims(claims) unless claims.empty? && @sent == ''
       claims.empty? ? yield : send_statement(&statement)

@@ -7,6 +7,8 @@ module Fencedlock
   class PostgresSession < FencedSession
     ENTER_EXISTS = 'SELECT count(*) > 0 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace ' \
                    "WHERE n.nspname = 'fencedlock' AND p.proname = 'enter' AND has_schema_privilege(n.oid, 'usage')"
+    KEY_LOCKED = "SELECT EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND mode = 'ShareLock' AND granted AND objsubid = 1 " \
+                 'AND (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(%s, 0))'
     TEXT_DROPS_CLAIM = "BEGIN, COMMIT or ROLLBACK in SQL text would drop the claim: use Active Record's transaction API"
 
     def call(function, arguments)
@@ -16,6 +18,11 @@ module Fencedlock
 
     def may_skip_fence?(name)
       select_value(OffMode::POSTGRES.sub('$1') { @adapter.quote(name) }) == true
+    end
+
+    # True if a take would wait for a transaction that has the scope's claim.
+    def key_locked?(scope)
+      select_value(format(KEY_LOCKED, SqlText.postgres_literal(scope.claim))) == true
     end
 
     def foreign_transaction
@@ -38,14 +45,15 @@ module Fencedlock
     private
 
     def check_statement(sql)
-      return if Claims.text(Claims.scopes).empty? || !SqlText::DROPS_CLAIM.match?(SqlText.code(sql))
+      return if Claims.text(Claims.scopes).empty?
 
-      raise Error, TEXT_DROPS_CLAIM
+      code = SqlText.code(sql)
+      raise Error, TEXT_DROPS_CLAIM if SqlText::DROPS_CLAIM.match?(code) || SqlText.continues_after_ending?(code)
     end
 
     # It also applies after the hold, while the transaction keeps the claim.
     def reject_unchecked(_scopes, sql)
-      raise Error, TEXT_DROPS_CLAIM if SqlText::CONTINUES_AFTER_ENDING.match?(SqlText.code(sql))
+      raise Error, TEXT_DROPS_CLAIM if SqlText.continues_after_ending?(SqlText.code(sql))
     end
 
     def with_claims(scopes, sql, &statement)

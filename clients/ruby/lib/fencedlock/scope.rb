@@ -16,9 +16,13 @@ module Fencedlock
     end
 
     # A refusal of a write through `raw_connection` passes no adapter, and is translated only here.
-    def enter(&block)
-      Claims.with([self]) { GuardErrors.translate(&block) }
+    def self.enter(scopes, &block)
+      Claims.with(scopes) { GuardErrors.translate(&block) }
     ensure
+      scopes.each(&:finish)
+    end
+
+    def finish
       @has_ended = true
     end
 
@@ -41,6 +45,10 @@ module Fencedlock
     # True if the calling fiber is inside this hold of the key, and so already has the application's lock.
     def reentered_by?(lock_and_key)
       !@has_ended && @lock_and_key == lock_and_key && @owner == owner
+    end
+
+    def holds_any?(name, keys)
+      keys.any? { |key| @lock_and_key == [name, key] }
     end
 
     def replaced_by?(later)

@@ -29,6 +29,11 @@ module Fencedlock
       false
     end
 
+    # The scopes of the open transaction.
+    def transaction_scopes
+      []
+    end
+
     # True if the server has no transaction any more, although Active Record has not ended it yet.
     def rolled_back?
       false

@@ -18,6 +18,8 @@ module Fencedlock
     CHAIN = /\A#{BLANK}(commit|rollback)(\s+work)?\s+and\s+chain\b/i
     SEVERAL = /;\s*\S/
     CONTINUES_AFTER_ENDING = /(\A|;)\s*(commit|end|rollback|abort|prepare\s+transaction)\b[^;]*;\s*\S/i
+    # The END of such a function's body looks like a statement.
+    ATOMIC_BODY = /\bbegin\s+atomic\s++(.*?;\s*+)??end\b/mi
 
     QUOTE_START = %r{--|/\*|['"]|(?<![0-9A-Za-z_$\x80-\xff])(?:[eE]'|\$(?:[A-Za-z_\x80-\xff][0-9A-Za-z_\x80-\xff]*+)?\$)}n
     QUOTE_REST = {
@@ -33,6 +35,10 @@ module Fencedlock
       # Since Rails 7.1, :restart replaces the rollback to a savepoint that would be a transaction's first statement.
       def control(sql)
         CONTROL.match(sql.b)&.named_captures&.compact&.keys&.first&.to_sym
+      end
+
+      def continues_after_ending?(code)
+        CONTINUES_AFTER_ENDING.match?(code.gsub(ATOMIC_BODY, ''))
       end
 
       def without_rows?(sql)

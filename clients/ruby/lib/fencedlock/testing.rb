@@ -43,7 +43,7 @@ module Fencedlock
       end
 
       def extend_retention
-        Testing.check([@scope], Claims.current(Claims.scopes))
+        Testing.check(@own, Claims.current(Claims.scopes))
         super
       end
     end

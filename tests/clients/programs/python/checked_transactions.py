@@ -3,6 +3,7 @@
 # The drivers have no common type.
 # ruff: noqa: ANN401
 
+import itertools
 import unittest
 from contextlib import closing, nullcontext
 from typing import Any
@@ -45,8 +46,10 @@ class Postgres(Guarded):
             self.database.execute(self.insert("stale"))
 
     def test_several_statements_after_the_hold_do_not_escape_the_check(self) -> None:
-        for start in ["set local work_mem = '1MB'", "savepoint late", "rollback to early", "savepoint late; rollback to savepoint early"]:
-            with self.assertRaisesRegex(FencingError, "transaction API" if "rollback" in start else "FL002|own"), self.database.transaction():
+        lock = "lock table items in row share mode"
+        late = [lock, "set transaction read write", "begin", "savepoint own; rollback to own", f"{lock}; {self.insert('stale')}; commit"]
+        for start in ["set local work_mem = '1MB'", "savepoint late", "rollback to early", "savepoint late; rollback to savepoint early", *late]:
+            with self.assertRaisesRegex(FencingError, "transaction API" if "early" in start else "FL002|own"), self.database.transaction():
                 self.database.execute("savepoint early")
                 with self.hold():
                     self.database.execute("select 1")
@@ -77,6 +80,15 @@ class Postgres(Guarded):
     def test_end_in_the_middle_is_rejected(self) -> None:
         with self.assertRaisesRegex(FencingError, "transaction API"), self.hold():
             self.database.execute(f"select 1; end; {self.insert('unchecked')}")
+
+    def test_a_repeated_statement_cannot_end_its_transaction(self) -> None:
+        other = self.enterContext(closing(psycopg2.connect(URL, connection_factory=fencedlock.psycopg2.Connection)))
+        with self.hold():
+            for database, ending in itertools.product([self.database, other], ["end", "commit and chain"]):
+                self.assertRaisesRegex(FencingError, "transaction API", database.cursor().executemany, f"{self.insert('row')}; {ending}", [(), ()])
+            other.cursor().executemany(f"{self.insert('row')};", [(), ()])
+            other.commit()
+        self.assertEqual(len(self.rows()), 2)
 
 
 class PyMySql(Guarded):

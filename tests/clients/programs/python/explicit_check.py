@@ -58,6 +58,10 @@ class Check(Guarded):
             hold.check(self.plain.cursor().execute, lambda: self.query(self.insert("unchecked")))
         self.assertEqual(self.rows(), [])
 
+    def test_a_commit_in_the_work_is_reported(self) -> None:
+        with self.hold() as hold, self.assertRaisesRegex(FencingError, "ended inside check") if IS_CHECKED or not self.is_mysql else nullcontext():
+            hold.check(self.execute, self.database.commit)
+
     def test_a_simulated_loss_is_raised(self) -> None:
         with lose_ownership(LOCK), self.assertRaises(LostOwnership), self.hold() as hold:
             hold.check(self.execute, self.fail)

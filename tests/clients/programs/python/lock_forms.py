@@ -53,6 +53,11 @@ class LockForms(Guarded, unittest.IsolatedAsyncioTestCase):
         with self.manager(is_overtaken) as handle:
             return callback(handle)
 
+    def test_a_callback_may_lock_several_keys(self) -> None:
+        self.assertRaises(LostOwnership, self.fences.run, LOCK, {self.key, 7}, self.using, lambda _: self.write_stale())
+        self.assertRaisesRegex(ValueError, "empty", self.fences.run, LOCK, [], self.fail, self.fail)
+        self.assertRaises(TypeError, self.fences.hold, LOCK, [self.key, None], self.manager())
+
     def test_a_context_manager_surrounds_the_block(self) -> None:
         with self.fences.hold(LOCK, self.key, self.manager()) as hold:
             self.write()

@@ -311,3 +311,14 @@ func TestCheckedMySQLCheckLeavesAWrappedTransactionItsLevel(t *testing.T) {
 		return f.fences.Hold(ctx, report, f.key+"2", expired{}, func(ctx context.Context) error { return exec(ctx, sqlDatabase{tx}, f.insert()) })
 	}))
 }
+
+func TestCheckedPostgresCheckReportsWorkThatEndsTheTransaction(t *testing.T) {
+	f := setUp(t, "3")
+	tx, err := f.plain.Begin()
+	f.ok(err)
+	defer tx.Rollback()
+	run := runOn(tx)
+	f.fails(f.hold(func(ctx context.Context) error {
+		return f.fences.Check(ctx, run, func() error { return run("commit and chain") })
+	}), "ended inside Check")
+}

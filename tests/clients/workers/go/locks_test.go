@@ -160,3 +160,15 @@ func TestLocksWithACallbackCannotHideARefusal(t *testing.T) {
 	}
 	f.equal(f.rows(), 0)
 }
+
+func TestLocksWithACallbackMayLockSeveralKeys(t *testing.T) {
+	f := setUp(t, "3")
+	using := func(ctx context.Context, body func(context.Context) error) error { return body(ctx) }
+	f.is(f.fences.HoldKeysUsing(f.ctx, report, []string{"0" + f.key, f.key}, using, func(ctx context.Context) error {
+		f.takeOver()
+		return f.write(ctx)
+	}), fencedlock.ErrLostOwnership)
+	f.fails(f.fences.HoldKeysUsing(f.ctx, report, nil, using, f.write), "is empty")
+	f.fails(f.fences.HoldKeys(f.ctx, report, nil, expired{}, f.write), "is empty")
+	f.equal(f.rows(), 0)
+}

@@ -172,7 +172,10 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 	case "hold":
 		return "", s.hold(ctx, words[1], words[2], words[3], func(ctx context.Context) error {
 			claims := fencedlock.Claims(ctx)
-			return s.block(ctx, db, claims[strings.LastIndex(claims, "\n")+1:])
+			if words[1] != "several" {
+				claims = claims[strings.LastIndex(claims, "\n")+1:]
+			}
+			return s.block(ctx, db, claims)
 		})
 	case "claim":
 		text, _ := hex.DecodeString(words[1])
@@ -234,6 +237,10 @@ func (s *session) hold(ctx context.Context, kind, name, key string, work func(co
 		return s.fences.HoldOrdered(ctx, name, ordered, work)
 	case "row":
 		return s.fences.Hold(ctx, name, key, rowLock{ordered}, work)
+	case "several":
+		keys := strings.Split(key, ",")
+		mutex := redsync.New(pools[0]).NewMutex(keys[0], redsync.WithTries(1), redsync.WithExpiry(10*time.Minute))
+		return s.fences.HoldKeys(ctx, name, keys, fencedredsync.Lock(mutex), work)
 	case "redis":
 		pools = pools[:1]
 	}

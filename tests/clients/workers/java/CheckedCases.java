@@ -4,6 +4,7 @@ import dev.fencedlock.NothingCheckedException;
 import dev.fencedlock.SqlRunner;
 import dev.fencedlock.StaleSnapshotException;
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Savepoint;
@@ -72,6 +73,20 @@ public final class CheckedCases extends Cases {
         }
     }
 
+    public void onPostgresAPreparedBatchCannotEndItsTransaction() throws Exception {
+        hold(key);
+        PreparedStatement statement = begin(dataSource).prepareStatement(insert("unchecked") + "; end");
+        statement.addBatch();
+        statement.addBatch();
+        assertContains("transaction API", assertThrows(SQLException.class, statement::executeBatch));
+    }
+
+    public void onPostgresCheckReportsATaskThatCommits() throws Exception {
+        Connection foreign = begin(unpooled());
+        Fence fence = hold(key);
+        assertContains("ended inside check", assertThrows(SQLException.class, () -> fence.check(text -> execute(foreign, text), () -> execute(foreign, "commit"))));
+    }
+
     public void aReadOnlyConnectionWorks() throws Exception {
         hold(key);
         Connection connection = closeLater(dataSource.getConnection());
@@ -117,13 +132,6 @@ public final class CheckedCases extends Cases {
         hold(key);
         assertContains("begun with SQL text", assertThrows(SQLException.class, () -> execute(connection, insert("held"))));
         assertRows();
-    }
-
-    public void onMySqlAProcedureThatCommitsEntersAgain() throws Exception {
-        execute(dataSource, "create procedure commit_" + key + "() commit");
-        hold(key);
-        Connection connection = begin(dataSource);
-        assertCheckedAfter(connection, () -> execute(connection, "call commit_" + key + "()"));
     }
 
     public void onMySqlADeadlockWhileRowsAreStreamedEntersAgain() throws Exception {

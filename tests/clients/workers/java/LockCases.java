@@ -1,19 +1,25 @@
 import dev.fencedlock.CallbackLock;
 import dev.fencedlock.Fence;
+import dev.fencedlock.FencedDataSource;
+import dev.fencedlock.Fences;
 import dev.fencedlock.LostOwnershipException;
 import dev.fencedlock.NotAcquiredException;
 import dev.fencedlock.NothingCheckedException;
 import java.io.IOException;
 import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.logging.Handler;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import javax.sql.DataSource;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
 
 /** The forms of lock that a hold accepts, and holds in which no statement is checked. */
 public final class LockCases extends Cases {
@@ -31,6 +37,41 @@ public final class LockCases extends Cases {
         }
         assertEquals(false, lock.isLocked());
         assertRows("held " + claim);
+    }
+
+    public void aCallbackMayLockSeveralKeys() throws Exception {
+        assertLost(() -> fences.hold(LOCK, Arrays.asList("0" + key, key), Runnable::run, () -> {
+            takeOver(key);
+            return execute(dataSource, insert("stale"));
+        }));
+        assertThrows(IllegalArgumentException.class, () -> fences.hold(LOCK, new ArrayList<>(), FREE));
+        assertRows();
+    }
+
+    /** The pool waits forever, as several do by default. */
+    public void aHoldInsideATransactionFailsIfAnotherPoolStaysFull() throws Exception {
+        Semaphore free = new Semaphore(1);
+        DataSource other = new FencedDataSource(new DriverManagerDataSource(url) {
+            @Override
+            public Connection getConnection() throws SQLException {
+                try {
+                    free.acquire();
+                } catch (InterruptedException error) {
+                    Thread.currentThread().interrupt();
+                    throw new SQLException(error);
+                }
+                return super.getConnection();
+            }
+        });
+        Connection connection = begin(other);
+        fences = new Fences(other);
+        assertContains("Fences.takeWith", assertThrows(SQLException.class, () -> hold(key)));
+        assertEquals(false, Thread.currentThread().isInterrupted());
+        free.release(2);
+        Fence fence = hold(key);
+        execute(connection, insert("held"));
+        connection.commit();
+        assertRows("held " + fence.claim());
     }
 
     public void aCloseableLockIsAcquiredAgainAfterALateTake() throws Exception {

@@ -214,6 +214,7 @@ public final class SpringWorker extends Worker {
         // The beans serve the lock of the property. Other names are for the bean Fences.
         return switch (name.equals(LOCK) ? kind : "") {
             case "redis" -> context.getBean(FencedRedisson.class).hold(key, Duration.ZERO, LEASE);
+            case "several" -> context.getBean(FencedRedisson.class).hold(List.of(key.split(",")), Duration.ZERO, LEASE);
             case "redis-renewed" -> context.getBean(FencedRedisson.class).hold(key, Duration.ZERO);
             case "redis-waiting" -> context.getBean(FencedRedisson.class).hold(key);
             case "registry" -> context.getBean(FencedLockRegistry.class).hold(key, Duration.ZERO);

@@ -47,6 +47,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.provider.jdbctemplate.JdbcTemplateLockProvider;
 import org.postgresql.PGConnection;
 import org.redisson.Redisson;
+import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -342,6 +343,9 @@ public class Worker {
         switch (kind) {
             case "redis":
                 return fences.hold(name, key, RedissonLocks.of(Redis.CLIENT.getLock(key), Duration.ZERO, LEASE));
+            case "several":
+                RLock[] locks = Arrays.stream(key.split(",")).distinct().map(Redis.CLIENT::getLock).toArray(RLock[]::new);
+                return fences.hold(name, Arrays.asList(key.split(",")), RedissonLocks.of(Redis.CLIENT.getMultiLock(locks), Duration.ZERO, LEASE));
             case "ordered":
                 return fences.holdOrdered(name, ordered);
             case "row":

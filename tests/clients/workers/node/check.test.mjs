@@ -122,6 +122,12 @@ test("a check outside a transaction, or with a function that returns no query, f
   assert.deepEqual(await rows(), [["web", ""]]);
 });
 
+test("a check covers all keys of its hold", async () => {
+  await assert.rejects(hold((held) => takeOver().then(() => checkedWrite(held, "stale")), {}, [`0${key}`, key]), LostOwnership);
+  await assert.rejects(hold(assert.fail, {}, []), /is empty/);
+  assert.deepEqual(await rows(), []);
+});
+
 test("a claim from elsewhere arrives unchanged", async () => {
   const claim = `test/lease=7@it's \\ "%s" ? $1 $$ :name {é😀}`;
   await fences(stack.database).withClaim(claim, (given) => checkedWrite(given, "lease"));
@@ -209,6 +215,11 @@ if (isMySql) {
     assert.deepEqual(await rows(), [["web", ""]]);
   });
 } else {
+  test("a commit inside a check is reported", async () => {
+    const work = ({ check }) => stack.transaction((transaction) => check(runIn(transaction), () => stack.run(transaction, "commit and chain")));
+    await assert.rejects(hold(work), { name: "FencingError", message: /ended inside check/ });
+  });
+
   test("a check without the work lasts until the transaction ends, also after the hold", async () => {
     const claim = await stack.transaction(async (transaction) => {
       const held = await hold(({ check, claim }) => check(runIn(transaction)).then(() => claim));

@@ -86,6 +86,7 @@ class Session {
 
   hold(kind, name, key, work) {
     if (kind === "ordered") return this.fences.holdOrdered(name, () => this.acquireRow(key), work);
+    if (kind === "several") return this.fences.hold(name, key.split(","), () => redlock.acquire([...new Set(key.split(","))], 600_000), work);
     return this.fences.hold(name, key, () => (kind === "row" ? this.acquireRow(key) : this.acquireRedis(key)), work);
   }
 

@@ -409,6 +409,9 @@ class Session:
     def hold(self, kind: str, name: str, key: str) -> Any:
         if kind == "ordered":
             return enter(self.access.fences.hold_ordered(name, RowLock(self, key, True)), self.is_async)
+        if kind == "several":
+            keys = key.split(",")
+            return enter(self.access.fences.hold(name, keys, self.redis.lock(keys[0], timeout=600, blocking=False)), self.is_async)
         lock = RowLock(self, key, False) if kind == "row" else self.redis.lock(key, timeout=600, blocking=False)
         return enter(self.access.fences.hold(name, key, lock), self.is_async)
 

@@ -165,6 +165,7 @@ class Session
 
   def hold(kind, name, key, &block)
     return Fencedlock.hold_ordered(name, row_lock(key), database: @model, &block) if kind == 'ordered'
+    return Fencedlock.hold(name, key.split(','), RedisLock.new(key[/[^,]*/]), database: @model, &block) if kind == 'several'
 
     Fencedlock.hold(name, key, kind == 'row' ? row_lock(key) : RedisLock.new(key), database: @model, &block)
   end

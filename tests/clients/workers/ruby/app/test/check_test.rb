@@ -94,6 +94,11 @@ class CheckTest < ActiveSupport::TestCase
         assert_equal [['web', '']], rows
       end
     end
+  else
+    test 'a block that commits is reported' do
+      error = assert_raises(Fencedlock::Error) { hold { |fence| transaction { fence.check(@sql) { @sql.call('commit') } } } }
+      assert_includes error.message, 'ended inside check'
+    end
   end
 
   test "it works in Active Record's own transaction" do

@@ -11,6 +11,7 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
 
 /** A claim in use. Until it is closed, the statements that its thread runs through a {@link FencedDataSource} carry the claim. */
 public final class Fence implements AutoCloseable {
@@ -46,8 +47,8 @@ public final class Fence implements AutoCloseable {
     }
 
     private final String claim;
-    /** Null for a claim that was obtained elsewhere. */
-    private final Hold hold;
+    /** One for each key. Empty for a claim that was obtained elsewhere. */
+    private final List<Hold> holds;
     private final Ending ending;
     /** The thread that may re-enter the hold. Null if this fence can outlive the lock. */
     private final Thread owner;
@@ -55,14 +56,14 @@ public final class Fence implements AutoCloseable {
     private final List<Fence> siblings = CURRENT.get();
     private final AtomicBoolean closed = new AtomicBoolean();
 
-    Fence(String claim, Hold hold, Ending ending) {
-        this(claim, hold, ending, Thread.currentThread());
+    Fence(List<Hold> holds, Ending ending) {
+        this(String.join("\n", claimsOf(holds)), holds, ending, Thread.currentThread());
     }
 
-    private Fence(String claim, Hold hold, Ending ending, Thread owner) {
+    private Fence(String claim, List<Hold> holds, Ending ending, Thread owner) {
         this.owner = owner;
         this.claim = claim;
-        this.hold = hold;
+        this.holds = holds;
         this.ending = ending;
         siblings.add(this);
     }
@@ -72,7 +73,7 @@ public final class Fence implements AutoCloseable {
         if (!claim.contains("=")) {
             throw new IllegalArgumentException("\"" + claim + "\" is not a claim: expected namespace/lock=epoch@holder");
         }
-        return new Fence(claim, null, hasFailed -> {});
+        return new Fence(claim, Collections.emptyList(), hasFailed -> {}, null);
     }
 
     /** This thread's innermost fence, for code such as a ShedLock task that did not open it. */
@@ -108,18 +109,20 @@ public final class Fence implements AutoCloseable {
         };
     }
 
-    /** Returns {@code namespace/lock=epoch@holder}, or "" if fencing is off. */
+    /** Returns {@code namespace/lock=epoch@holder}, on one line for each key, or "" if fencing is off. */
     public String claim() {
         return claim;
     }
 
-    /** Restarts the key's {@code keyRetention}, or throws {@link LostOwnershipException}. It does not extend the application's lock. */
+    /** Restarts each key's {@code keyRetention}, or throws {@link LostOwnershipException}. It does not extend the application's lock. */
     public void extend() throws SQLException {
-        if (hold == null) {
+        if (holds.isEmpty()) {
             throw new IllegalStateException("only a fence from Fences.hold has a key to extend");
         }
-        Hold.refuseIfLost(Collections.singleton(hold));
-        hold.extend();
+        Hold.refuseIfLost(holds);
+        for (Hold hold : holds) {
+            hold.extend();
+        }
     }
 
     /**
@@ -145,12 +148,12 @@ public final class Fence implements AutoCloseable {
     }
 
     private ForeignTransaction transactionOf(SqlRunner sql) throws SQLException {
-        if (hold == null) {
+        if (holds.isEmpty()) {
             throw new IllegalStateException("only a fence from Fences.hold knows its database, and can check a transaction");
         }
-        Scope scope = scopeOf(hold).plus(scopeOf(siblings));
+        Scope scope = scopeOfHolds(holds).plus(scopeOf(siblings));
         Hold.refuseIfLost(scope.holds);
-        return new ForeignTransaction(hold.server, scope, sql);
+        return new ForeignTransaction(holds.get(0).server, scope, sql);
     }
 
     /**
@@ -158,16 +161,15 @@ public final class Fence implements AutoCloseable {
      * Until then, {@link #close} takes the hold's work for uncommitted.
      */
     public Fence retain() {
-        if (hold == null) {
-            return new Fence(claim, null, hasFailed -> {}, null);
-        }
         Object transaction = new Object();
-        hold.openTransactions.add(transaction);
-        hold.keepFor(transaction);
-        Fence retained = new Fence(claim, hold, hasFailed -> {
+        for (Hold hold : holds) {
+            hold.openTransactions.add(transaction);
+            hold.keepFor(transaction);
+        }
+        Fence retained = new Fence(claim, holds, hasFailed -> holds.forEach(hold -> {
             hold.openTransactions.remove(transaction);
             hold.stopKeepingFor(transaction);
-        }, null);
+        }), null);
         if (claim.isEmpty()) {
             // With fencing off there is no claim to keep, and a simulated loss must end with its hold.
             retained.siblings.remove(retained);
@@ -205,12 +207,13 @@ public final class Fence implements AutoCloseable {
         }
     }
 
-    /** A second fence with the same claim, if this thread already holds the target. */
-    static Optional<Fence> reenter(Target target) {
+    /** The running hold of the target that this thread may re-enter. */
+    static Optional<Hold> running(Target target) {
         return CURRENT.get().stream()
-            .filter(outer -> outer.isFor(target) && outer.owner == Thread.currentThread() && !outer.closed.get())
-            .findFirst()
-            .map(outer -> new Fence(outer.claim, outer.hold, hasFailed -> {}));
+            .filter(outer -> outer.owner == Thread.currentThread() && !outer.closed.get())
+            .flatMap(outer -> outer.holds.stream())
+            .filter(hold -> hold.target.equals(target))
+            .findFirst();
     }
 
     /** This thread's claims and holds. */
@@ -219,35 +222,38 @@ public final class Fence implements AutoCloseable {
         return fences.isEmpty() && PROCESS_CLAIM.isEmpty() ? Scope.NONE : scopeOf(fences);
     }
 
-    /** Only this hold, in this thread's context. */
-    static Scope scopeOf(Hold hold) {
-        return new Scope(CURRENT.get(), hold.claim.isEmpty() ? Collections.emptySet() : Collections.singleton(hold.claim), Collections.singleton(hold));
+    /** Only these holds, in this thread's context. */
+    static Scope scopeOfHolds(List<Hold> holds) {
+        return new Scope(CURRENT.get(), claimsOf(holds), new LinkedHashSet<>(holds));
+    }
+
+    private static Set<String> claimsOf(List<Hold> holds) {
+        return holds.stream().map(hold -> hold.claim).filter(claim -> !claim.isEmpty()).collect(Collectors.toCollection(LinkedHashSet::new));
     }
 
     private static Scope scopeOf(List<Fence> fences) {
         Set<String> claims = new LinkedHashSet<>();
         Set<Hold> holds = new LinkedHashSet<>();
         claims.add(PROCESS_CLAIM);
-        for (Fence fence : active(fences)) {
-            claims.add(fence.claim);
-            holds.add(fence.hold);
+        List<Fence> all = new ArrayList<>(fences);
+        for (int index = 0; index < all.size(); index++) {
+            Fence fence = all.get(index);
+            if (fence.holds.isEmpty()) {
+                claims.add(fence.claim);
+            }
+            for (Hold hold : fence.holds) {
+                // A new hold replaces a propagated one for the same key only if that has ended.
+                if (!fence.closed.get() || all.subList(index + 1, all.size()).stream().noneMatch(later -> later.isFor(hold.target))) {
+                    claims.add(hold.claim);
+                    holds.add(hold);
+                }
+            }
         }
         claims.remove("");
-        holds.remove(null);
-        return new Scope(fences.isEmpty() ? null : fences, claims, holds);
+        return new Scope(all.isEmpty() ? null : fences, claims, holds);
     }
 
     private boolean isFor(Target target) {
-        return hold != null && hold.target.equals(target);
-    }
-
-    /** A new hold replaces a propagated one for the same key only if that has ended. */
-    private static List<Fence> active(List<Fence> fences) {
-        List<Fence> active = new ArrayList<>();
-        for (Fence fence : fences) {
-            active.removeIf(other -> other.closed.get() && fence.hold != null && other.isFor(fence.hold.target));
-            active.add(fence);
-        }
-        return active;
+        return holds.stream().anyMatch(hold -> hold.target.equals(target));
     }
 }

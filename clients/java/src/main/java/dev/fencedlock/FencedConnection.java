@@ -46,6 +46,11 @@ final class FencedConnection {
         }
     }
 
+    /** The holds whose claims its open transaction has sent. */
+    List<Hold> sentHolds() {
+        return transaction.sentHolds();
+    }
+
     /** Runs one statement. After a COMMIT or ROLLBACK in SQL text, the next transaction must not get the claims of this one. */
     Object execute(String sql, Statement statement, Transactions.Work<Object> call) throws SQLException {
         return executeBatch(Fence.scope(), Collections.singletonList(sql), statement, () -> {

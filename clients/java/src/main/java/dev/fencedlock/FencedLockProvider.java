@@ -38,9 +38,7 @@ public final class FencedLockProvider implements LockProvider {
             return provider.lock(configuration);
         }
         // ShedLock's locks are not reentrant. Its task executor handles nested calls without asking the provider.
-        Optional<Fence> reentered = Fence.reenter(target);
-        if (reentered.isPresent()) {
-            reentered.get().close();
+        if (Fence.running(target).isPresent()) {
             return Optional.empty();
         }
         Acquisition acquisition = new Acquisition(configuration);

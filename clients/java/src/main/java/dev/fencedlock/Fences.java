@@ -1,6 +1,11 @@
 package dev.fencedlock;
 
 import java.sql.SQLException;
+import java.sql.SQLNonTransientException;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
@@ -61,7 +66,12 @@ public final class Fences {
      * @throws NotAcquiredException if the lock is busy
      */
     public Fence hold(String name, String key, DistributedLock lock) throws SQLException, InterruptedException {
-        return hold(new Fence.Target(name, key), () -> lock.acquire() ? lock::release : null, lock::isOwned);
+        return hold(name, one(key), lock);
+    }
+
+    /** Like {@link #hold(String, String, DistributedLock)}, for a lock that locks several keys at once, such as Redisson's multi-lock. */
+    public Fence hold(String name, Collection<String> keys, DistributedLock lock) throws SQLException, InterruptedException {
+        return acquire(new Keys(name, keys), () -> lock.acquire() ? lock::release : null, lock::isOwned);
     }
 
     /**
@@ -74,7 +84,12 @@ public final class Fences {
      * }</pre>
      */
     public <E extends Exception> Fence hold(String name, String key, CloseableLock<E> lock) throws E, SQLException, InterruptedException {
-        return hold(new Fence.Target(name, key), lock, () -> false);
+        return hold(name, one(key), lock);
+    }
+
+    /** Like {@link #hold(String, String, CloseableLock)}, for a lock that locks several keys at once. */
+    public <E extends Exception> Fence hold(String name, Collection<String> keys, CloseableLock<E> lock) throws E, SQLException, InterruptedException {
+        return acquire(new Keys(name, keys), lock, () -> false);
     }
 
     /**
@@ -88,14 +103,20 @@ public final class Fences {
      */
     public <T, E extends Exception, X extends Exception> T hold(String name, String key, CallbackLock<E> lock, Task<T, X> task)
             throws E, X, SQLException, InterruptedException {
-        Fence.Target target = new Fence.Target(name, key);
-        Optional<Fence> reentered = Fence.reenter(target);
+        return hold(name, one(key), lock, task);
+    }
+
+    /** Like {@link #hold(String, String, CallbackLock, Task)}, for a lock that locks several keys at once. */
+    public <T, E extends Exception, X extends Exception> T hold(String name, Collection<String> keys, CallbackLock<E> lock, Task<T, X> task)
+            throws E, X, SQLException, InterruptedException {
+        Keys wanted = new Keys(name, keys);
+        Optional<Fence> reentered = wanted.reenter();
         if (reentered.isPresent()) {
             return reentered.get().closeAfter(task);
         }
         while (true) {
-            Transactions.Work<Optional<Hold>> take = prepareTake(target);
-            LockCallback<T> callback = new LockCallback<>(() -> take.run().map(hold -> open(hold, () -> {})), task);
+            Transactions.Work<Optional<List<Hold>>> take = prepareTake(wanted);
+            LockCallback<T> callback = new LockCallback<>(() -> take.run().map(holds -> open(wanted, holds, () -> {})), task);
             if (callback.runUnder(lock, name)) {
                 return callback.result();
             }
@@ -104,16 +125,16 @@ public final class Fences {
 
     /** Like {@link #hold(String, String, DistributedLock)}, and presents the lock's own token to the fence. */
     public Fence holdOrdered(String name, OrderedLock lock) throws SQLException, InterruptedException {
-        Fence.Target target = new Fence.Target(name, "");
+        Keys keys = new Keys(name, one(""));
         if (fencing == Fencing.OFF) {
-            return hold(target, () -> lock.acquire().isPresent() ? lock::release : null, () -> false);
+            return acquire(keys, () -> lock.acquire().isPresent() ? lock::release : null, () -> false);
         }
-        Optional<Fence> fence = Fence.reenter(target);
+        Optional<Fence> fence = keys.reenter();
         while (!fence.isPresent()) {
             String floor = guard.floor(name);
             long token = lock.acquire().orElseThrow(() -> new NotAcquiredException(name));
             try {
-                fence = guard.take(target, floor, token, holder).map(hold -> open(hold, lock::release));
+                fence = guard.take(keys.missing.get(0), floor, token, holder).map(hold -> open(keys, Collections.singletonList(hold), lock::release));
             } finally {
                 if (!fence.isPresent()) {
                     releaseQuietly(lock::release);
@@ -123,22 +144,26 @@ public final class Fences {
         return fence.get();
     }
 
-    private <E extends Exception> Fence hold(Fence.Target target, CloseableLock<E> lock, Transactions.Work<Boolean> isOwned)
+    private static List<String> one(String key) {
+        return Collections.singletonList(Objects.requireNonNull(key, "key"));
+    }
+
+    private <E extends Exception> Fence acquire(Keys keys, CloseableLock<E> lock, Transactions.Work<Boolean> isOwned)
             throws E, SQLException, InterruptedException {
-        Optional<Fence> fence = Fence.reenter(target);
+        Optional<Fence> fence = keys.reenter();
         if (fence.isPresent()) {
             return fence.get();
         }
-        Transactions.Work<Optional<Hold>> take = prepareTake(target);
+        Transactions.Work<Optional<List<Hold>>> take = prepareTake(keys);
         for (AutoCloseable acquired; (acquired = lock.acquire()) != null; ) {
             AutoCloseable unlock = acquired;
             try {
                 do {
-                    fence = take.run().map(hold -> open(hold, unlock));
+                    fence = take.run().map(holds -> open(keys, holds, unlock));
                     if (fence.isPresent()) {
                         return fence.get();
                     }
-                    take = prepareTake(target);
+                    take = prepareTake(keys);
                 } while (isOwned.run());
             } finally {
                 if (!fence.isPresent()) {
@@ -146,22 +171,40 @@ public final class Fences {
                 }
             }
         }
-        throw new NotAcquiredException(target.name);
+        throw new NotAcquiredException(keys.name);
     }
 
-    /** Reads a ticket, and returns its take. Call it before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
-    private Transactions.Work<Optional<Hold>> prepareTake(Fence.Target target) throws SQLException {
+    /** Reads a ticket, and returns its takes. Call it before the lock is acquired or checked. Otherwise a former owner could displace its successor. */
+    private Transactions.Work<Optional<List<Hold>>> prepareTake(Keys keys) throws SQLException {
         if (fencing == Fencing.OFF) {
-            Hold unfenced = guard.skipFence(target);
+            List<Hold> unfenced = guard.skipFences(keys);
             return () -> Optional.of(unfenced);
         }
-        String ticket = guard.ticket(target.name);
-        return () -> guard.takeKey(target, ticket);
+        rejectOwnTransaction(keys);
+        String ticket = guard.ticket(keys.name);
+        return () -> guard.takeKeys(keys, ticket);
     }
 
-    private Fence open(Hold hold, AutoCloseable unlock) {
-        Surroundings surroundings = new Surroundings(hold, dataSource.managed);
-        return new Fence(hold.claim, hold, hasFailed -> {
+    /** A take would wait for the caller's own transaction, and then terminate it. */
+    private void rejectOwnTransaction(Keys keys) throws SQLException {
+        List<Hold> used = new ArrayList<>();
+        BorrowedConnections.ofThisThread().all().forEach(connection -> used.addAll(connection.sentHolds()));
+        Optional.ofNullable(dataSource.managed.find()).ifPresent(transaction -> used.addAll(transaction.sentHolds()));
+        for (Hold earlier : used) {
+            if (keys.missing.contains(earlier.target) && guard.isKeyLocked(earlier)) {
+                throw new SQLNonTransientException("this open transaction has used an earlier hold of the same key of " + keys.name
+                    + ", so a take would wait for it: commit before you hold the key again, or put one hold around the whole transaction");
+            }
+        }
+    }
+
+    private Fence open(Keys keys, List<Hold> taken, AutoCloseable unlock) {
+        Surroundings surroundings = new Surroundings(taken, dataSource.managed);
+        List<Hold> all = new ArrayList<>(keys.running);
+        all.addAll(taken);
+        // Each statement carries the claims of all keys.
+        Hold hold = taken.get(0);
+        return new Fence(all, hasFailed -> {
             boolean isIdle = hold.isIdle();
             try {
                 release(hold, unlock);

@@ -29,10 +29,14 @@ final class ForeignTransaction {
         if (server == Server.MYSQL && !scope.claims.stream().allMatch(Claims::isChecked)) {
             throw new SQLFeatureNotSupportedException("on MySQL this claim would stay on the connection: pass the transaction's work to check(sql, task)");
         }
-        check(() -> null);
+        check(() -> null, false);
     }
 
     <T, E extends Exception> T check(Task<T, E> task) throws E, SQLException {
+        return check(task, true);
+    }
+
+    private <T, E extends Exception> T check(Task<T, E> task, boolean mayEndTransaction) throws E, SQLException {
         if (server == Server.OTHER) {
             return task.run();
         }
@@ -59,6 +63,8 @@ final class ForeignTransaction {
             result = task.run();
             if (entersMySql) {
                 runOrExplain("release " + savepoint, NO_SUCH_SAVEPOINT, ForeignTransaction::endedEarly);
+            } else if (mayEndTransaction && server == Server.POSTGRES) {
+                runOrExplain(Postgres.requireClaim(scope.claims), Postgres.NO_TRANSACTION, ForeignTransaction::endedEarly);
             }
         } catch (Exception | Error error) {
             LostOwnershipException refusal = LostOwnershipException.find(error);
@@ -97,7 +103,7 @@ final class ForeignTransaction {
 
     private static SQLException endedEarly() {
         return new SQLNonTransientException("the transaction ended inside check, so its later statements were not fenced: "
-            + "remove COMMIT, DDL and LOCK TABLES from the task, and let a deadlock's error leave it");
+            + "commit after check. On MySQL, also remove DDL and LOCK TABLES from the task, and let a deadlock's error leave it");
     }
 
     private void removeClaim() throws SQLException {

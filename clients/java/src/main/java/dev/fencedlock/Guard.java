@@ -5,7 +5,10 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.stream.Collectors;
 
 /** The guard's routines that issue and extend claims. Each call commits on a connection of its own. */
 final class Guard {
@@ -17,12 +20,21 @@ final class Guard {
         this.connections = connections;
     }
 
-    /** Throws unless the lock has no enforcing guard. Returns the hold that stands for an acquisition then. */
-    Hold skipFence(Fence.Target target) throws SQLException {
+    /** Throws unless the lock has no enforcing guard. Returns the holds that stand for an acquisition then. */
+    List<Hold> skipFences(Keys keys) throws SQLException {
         return connections.run(connection -> {
-            FencingOff.permit(connection, target.name);
-            return new Hold(target, "", Server.of(connection), () -> null);
+            FencingOff.permit(connection, keys.name);
+            Server server = Server.of(connection);
+            return keys.missing.stream().map(target -> new Hold(target, "", server, () -> null)).collect(Collectors.toList());
         });
+    }
+
+    /** For a hold whose claim an open transaction has sent. MySQL does not show whether a trigger has locked the key. */
+    boolean isKeyLocked(Hold hold) throws SQLException {
+        if (hold.server == Server.MYSQL) {
+            return Claims.isChecked(hold.claim);
+        }
+        return Boolean.parseBoolean(run(hold.target.name, connection -> call(connection, Postgres.IS_KEY_LOCKED, hold.claim)));
     }
 
     String ticket(String name) throws SQLException {
@@ -33,8 +45,20 @@ final class Guard {
         return query(Postgres.FLOOR, name);
     }
 
-    /** Empty if the ticket is outdated. */
-    Optional<Hold> takeKey(Fence.Target target, String ticket) throws SQLException {
+    /** Empty if the ticket is outdated for one of the keys. Each take commits before the next begins, so takes cannot deadlock. */
+    Optional<List<Hold>> takeKeys(Keys keys, String ticket) throws SQLException {
+        List<Hold> holds = new ArrayList<>();
+        for (Fence.Target target : keys.missing) {
+            Optional<Hold> hold = takeKey(target, ticket);
+            if (!hold.isPresent()) {
+                return Optional.empty();
+            }
+            holds.add(hold.get());
+        }
+        return Optional.of(holds);
+    }
+
+    private Optional<Hold> takeKey(Fence.Target target, String ticket) throws SQLException {
         return tryTake(target, connection -> {
             try {
                 return call(connection, Postgres.TAKE_CHECKED, target.name, ticket, target.key);

@@ -112,7 +112,8 @@ final class JdbcProxy implements InvocationHandler {
                 return call(method, args);
             case "addBatch":
                 call(method, args);
-                if (args != null || batch.isEmpty()) {
+                // A prepared statement is listed twice, because its end precedes its next start.
+                if (args != null || batch.size() < 2) {
                     batch.add(sql(args));
                 }
                 batchScope = batchScope.plus(Fence.scope());

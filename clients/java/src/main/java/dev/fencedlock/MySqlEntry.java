@@ -12,6 +12,10 @@ import java.util.Set;
 
 /** Keeps each statement under a checked claim in a transaction that has called {@code fencedlock.enter}, on one borrowed connection. */
 final class MySqlEntry {
+    /** It precedes a procedure, and ends with the transaction. */
+    private static final String CALL_SAVEPOINT = "savepoint fencedlock_call";
+    private static final int NO_SUCH_SAVEPOINT = 1305;
+
     private final Connection connection;
     /** Null unless the connection may belong to a transaction manager's transaction. */
     private OpenTransaction managed;
@@ -45,10 +49,11 @@ final class MySqlEntry {
         boolean staysEntered = false;
         try {
             boolean needsEntry = effect == Effect.NONE || effect == Effect.MAY_END;
+            Transactions.Work<Object> work = effect == Effect.MAY_END && !isStreamed(statement) ? () -> callProcedure(scope, call) : call;
             if (needsEntry && !enterTransaction(scope)) {
-                return executeAlone(scope, statement, call);
+                return executeAlone(scope, statement, work);
             }
-            Object result = call.run();
+            Object result = work.run();
             // After an error, such as a deadlock, the server may have rolled back.
             staysEntered = effect == Effect.NONE;
             return result;
@@ -103,9 +108,31 @@ final class MySqlEntry {
         }
     }
 
+    /** Checks the claims again if the procedure has ended the transaction. No take has preceded its writes if they are still current. */
+    private Object callProcedure(Scope scope, Transactions.Work<Object> call) throws SQLException {
+        Transactions.execute(connection, CALL_SAVEPOINT);
+        Object result = call.run();
+        try {
+            Transactions.execute(connection, "release " + CALL_SAVEPOINT);
+        } catch (SQLException error) {
+            if (error.getErrorCode() != NO_SUCH_SAVEPOINT) {
+                throw error;
+            }
+            // Its work is committed, so an error could make the application repeat it.
+            Log.warnOnce("a procedure has ended the transaction that checked its hold, so only triggers can fence its later writes: "
+                + "remove COMMIT, START TRANSACTION and DDL from it");
+            enter(scope);
+        }
+        return result;
+    }
+
+    /** Connector/J streams rows with this value, and can send nothing before the last one. */
+    private static boolean isStreamed(Statement statement) throws SQLException {
+        return statement != null && statement.getFetchSize() < 0;
+    }
+
     private Object executeAlone(Scope scope, Statement statement, Transactions.Work<Object> call) throws SQLException {
-        // Connector/J streams rows with this value, and could not commit before the last one.
-        if (statement != null && statement.getFetchSize() < 0) {
+        if (isStreamed(statement)) {
             throw new SQLNonTransientException("a streamed result needs a transaction in this hold: call setAutoCommit(false) first");
         }
         try {

@@ -4,9 +4,11 @@ import java.util.HashSet;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
 
 /** The claims that a transaction keeps until it ends, whichever thread sends its next statement. */
 final class OpenTransaction {
@@ -86,6 +88,10 @@ final class OpenTransaction {
         Set<String> sent = new LinkedHashSet<>(claims.keySet());
         sent.removeIf(claim -> !claims.get(claim).wasSent);
         return sent;
+    }
+
+    synchronized List<Hold> sentHolds() {
+        return claims.values().stream().filter(kept -> kept.wasSent && kept.hold != null).map(kept -> kept.hold).collect(Collectors.toList());
     }
 
     synchronized boolean isUsed() {

@@ -17,6 +17,9 @@ final class Postgres {
     static final String EXTEND_KEY = "select fencedlock.extend_key(?, ?)";
     static final String FLOOR = "select fencedlock.floor(?)";
     static final String TAKE = "select fencedlock.take(?, ?::bigint, ?::bigint, ?)";
+    /** True if a take would wait for a transaction that has this claim. */
+    static final String IS_KEY_LOCKED = "select exists (select from pg_catalog.pg_locks where locktype = 'advisory' and mode = 'ShareLock' and granted "
+        + "and objsubid = 1 and (classid::bigint << 32 | objid::bigint) = pg_catalog.hashtextextended(?, 0))::text";
     /** Follows {@link #addClaim}. */
     static final String ENTER_ADDED = perform("fencedlock.enter(pg_catalog.current_setting('fencedlock.claim'))");
     /** It needs no privilege, and cannot fail the transaction. */
@@ -25,6 +28,7 @@ final class Postgres {
 
     static final String NOT_OWNER = "FL002";
     static final String FENCE_MOVED = "FL004";
+    static final String NO_TRANSACTION = "25P01";
     static final String FAILED_TRANSACTION = "25P02";
     static final List<String> NO_GUARD = Arrays.asList("3F000", "42883");
 
@@ -65,6 +69,12 @@ final class Postgres {
     static String addClaim(Set<String> claims) {
         return perform("pg_catalog.set_config('fencedlock.claim', pg_catalog.concat_ws(E'\\n', "
             + "nullif(pg_catalog.current_setting('fencedlock.claim', true), ''), " + literal(claims) + "), true)");
+    }
+
+    /** Fails with {@link #NO_TRANSACTION} if the transaction that got these claims has ended. */
+    static String requireClaim(Set<String> claims) {
+        return "do $$ begin if (string_to_array(current_setting('fencedlock.claim', true), chr(10)) @> string_to_array(" + literal(claims)
+            + ", chr(10))) is not true then raise 'the transaction has lost its claim' using errcode = '" + NO_TRANSACTION + "'; end if; end $$";
     }
 
     /** Returns no row, which {@code executeUpdate} would reject. */

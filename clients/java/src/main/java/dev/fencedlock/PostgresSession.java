@@ -135,6 +135,10 @@ final class PostgresSession implements Session {
     }
 
     private static boolean needsClaim(List<String> statements) throws SQLException {
+        if (statements.size() > 1) {
+            // A batch must not end its transaction in the middle either.
+            Postgres.needsClaim(String.join("\n;", statements));
+        }
         boolean needsClaim = false;
         for (String sql : statements) {
             needsClaim |= Postgres.needsClaim(sql);

@@ -48,7 +48,11 @@ public final class RedissonLocks {
 
         @Override
         public boolean isOwned() {
-            return lock.isHeldByCurrentThread();
+            try {
+                return lock.isHeldByCurrentThread();
+            } catch (UnsupportedOperationException olderMultiLock) {
+                return false;
+            }
         }
 
         @Override

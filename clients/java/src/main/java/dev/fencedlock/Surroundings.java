@@ -1,5 +1,7 @@
 package dev.fencedlock;
 
+import java.util.List;
+
 /** The transactions of a hold's thread that are still open when the hold ends. An ORM may flush the hold's work at their commit. */
 final class Surroundings {
     private final Scope scope;
@@ -9,8 +11,8 @@ final class Surroundings {
     private final BorrowedConnections connections = BorrowedConnections.ofThisThread();
 
     /** Call it when the hold begins. */
-    Surroundings(Hold hold, ManagedClaims managed) {
-        scope = Fence.scopeOf(hold);
+    Surroundings(List<Hold> holds, ManagedClaims managed) {
+        scope = Fence.scopeOfHolds(holds);
         this.managed = managed;
         managedAtStart = managed.key();
     }

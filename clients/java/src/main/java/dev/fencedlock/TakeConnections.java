@@ -3,6 +3,7 @@ package dev.fencedlock;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
+import java.sql.SQLTransientConnectionException;
 import java.util.Collections;
 import java.util.Optional;
 import java.util.concurrent.Semaphore;
@@ -22,6 +23,8 @@ final class TakeConnections {
     private static final boolean HAS_HIKARI = isOnClassPath("com.zaxxer.hikari.HikariDataSource");
     /** A burst of holds must not use up the server's connections. */
     private static final int MAX_OUTSIDE_POOL = 8;
+    /** How long a take may wait for the pool while its thread occupies a connection. Several pools wait forever by default. */
+    private static final int POOL_WAIT_SECONDS = 5;
 
     private final FencedDataSource application;
     /** Null unless the application has provided one. */
@@ -64,7 +67,7 @@ final class TakeConnections {
         } finally {
             application.connectionsOutsidePool.release();
         }
-        return runOn(application.pool().getConnection(), use);
+        return runOn(borrow(), use);
     }
 
     private static Optional<Connection> tryConnect(Hikari hikari) {
@@ -81,16 +84,39 @@ final class TakeConnections {
     /** The settings of other pools cannot be read completely, and a copy could lack those for TLS. */
     private <T> T runInOtherPool(Use<T> use) throws SQLException {
         boolean isManaged = application.managed.key() != null;
-        if (isManaged || BorrowedConnections.ofThisThread().any()) {
+        if (isInsideTransaction()) {
             Log.warnOnce("a hold inside a transaction takes a second connection from the application's DataSource. "
-                + "If that is a pool, it can deadlock: " + REMEDY);
+                + "If that is a full pool, the hold fails: " + REMEDY);
         }
-        return runOn(application.pool().getConnection(), connection -> {
+        return runOn(borrow(), connection -> {
             if (isManaged && Server.of(connection) != Server.OTHER) {
                 rejectEnlisted(connection);
             }
             return use.on(connection);
         });
+    }
+
+    private boolean isInsideTransaction() {
+        return application.managed.key() != null || BorrowedConnections.ofThisThread().any();
+    }
+
+    /** Outside a transaction it waits like the hold's own statements, because no other thread can be waiting for this one's connection. */
+    private Connection borrow() throws SQLException {
+        if (!isInsideTransaction()) {
+            return application.pool().getConnection();
+        }
+        TimeLimit limit = new TimeLimit(POOL_WAIT_SECONDS);
+        try {
+            return application.pool().getConnection();
+        } catch (SQLException | RuntimeException error) {
+            if (limit.end()) {
+                throw new SQLTransientConnectionException("a hold inside a transaction needs a second connection for its take, and the pool had none for "
+                    + POOL_WAIT_SECONDS + " s: " + REMEDY, error);
+            }
+            throw error;
+        } finally {
+            limit.end();
+        }
     }
 
     /** A JTA pool returns the connection of the caller's transaction. That cannot commit, and on MySQL it may report autocommit mode. */

@@ -3,6 +3,8 @@ package dev.fencedlock.spring;
 import dev.fencedlock.Fence;
 import dev.fencedlock.RedissonLocks;
 import java.time.Duration;
+import java.util.Collection;
+import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 
 /**
@@ -38,5 +40,24 @@ public class FencedRedisson {
     /** Waits at most {@code wait}. The lock expires after {@code lease}. */
     public Fence hold(String name, Duration wait, Duration lease) {
         return holds.hold(name, RedissonLocks.of(redisson.getLock(name), wait, lease));
+    }
+
+    /** Like {@link #hold(String)}, for the multi-lock of these names. */
+    public Fence hold(Collection<String> names) {
+        return holds.hold(names, RedissonLocks.of(multiLock(names)));
+    }
+
+    /** Like {@link #hold(String, Duration)}, for the multi-lock of these names. */
+    public Fence hold(Collection<String> names, Duration wait) {
+        return holds.hold(names, RedissonLocks.of(multiLock(names), wait));
+    }
+
+    /** Like {@link #hold(String, Duration, Duration)}, for the multi-lock of these names. */
+    public Fence hold(Collection<String> names, Duration wait, Duration lease) {
+        return holds.hold(names, RedissonLocks.of(multiLock(names), wait, lease));
+    }
+
+    private RLock multiLock(Collection<String> names) {
+        return redisson.getMultiLock(names.stream().distinct().sorted().map(redisson::getLock).toArray(RLock[]::new));
     }
 }

@@ -4,13 +4,19 @@ import dev.fencedlock.DistributedLock;
 import dev.fencedlock.Fence;
 import dev.fencedlock.Fences;
 import java.sql.SQLException;
+import java.util.Collection;
+import java.util.List;
 import org.springframework.dao.DataAccessResourceFailureException;
 
 /** Holds the keys of one FencedLock, with Spring's unchecked exceptions. */
 record Holds(String name, Fences fences) {
     Fence hold(String key, DistributedLock lock) {
+        return hold(List.of(key), lock);
+    }
+
+    Fence hold(Collection<String> keys, DistributedLock lock) {
         try {
-            var fence = fences.hold(name, key, lock);
+            var fence = fences.hold(name, keys, lock);
             OuterTransaction.keepClaimOf(fence);
             return fence;
         } catch (SQLException error) {
