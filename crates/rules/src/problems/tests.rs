@@ -78,12 +78,15 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
 
 #[test]
 fn the_advice_for_a_server_without_tls_names_the_setting_of_its_login() {
-    let url = json!({"connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "transactions": {}});
+    let url = json!({"secretKeyRef": {"name": "db", "key": "url"}});
     for (mut spec, expected) in [
-        (json!({"type": "Postgres", "postgres": url}), "set sslmode to disable"),
-        (json!({"type": "MySQL", "mysql": url}), "set ssl-mode to DISABLED"),
+        (json!({"type": "Postgres", "postgres": {"connection": url}}), "set sslmode to disable"),
         (
-            json!({"type": "MySQL", "mysql": {"transactions": {}}, "connection": {"secretName": "db"}}),
+            json!({"type": "MySQL", "mysql": {"connection": url, "writerUsers": ["w"]}}),
+            "set ssl-mode to DISABLED",
+        ),
+        (
+            json!({"type": "MySQL", "mysql": {"writerUsers": ["w"]}, "connection": {"secretName": "db"}}),
             "set sslmode to disable",
         ),
     ] {
