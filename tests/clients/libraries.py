@@ -65,9 +65,11 @@ def build(*names: str) -> None:
     run(ROOT / "hack/build-clients.sh", *names)
 
 
+@functools.cache
 def packaged(language: str) -> Path:
+    """The link is resolved at once, because a build from other sources moves it."""
     build(f"{language}-library")
-    return CLIENTS / (f"{language}-library-{RELEASE}" if RELEASE else f"{language}-library")
+    return (CLIENTS / (f"{language}-library-{RELEASE}" if RELEASE else f"{language}-library")).resolve()
 
 
 class Libraries:
