@@ -191,7 +191,8 @@ def check_after_hold(statement: str) -> Moment | None:
     """None if the text runs no query in the open transaction. Refuses text that continues after it may have undone the check.
 
     The check takes the snapshot, which LOCK and SET TRANSACTION must precede. It may follow them and their writes, unless the text also commits:
-    a claim that is current then has been so all the time.
+    a claim that is current then has been so all the time. Nor may it follow a savepoint after a write,
+    because a rollback to that would undo only the refusal.
     """
     parts = [" ".join(words) for part in _code(statement).lower().split(";") if (words := part.split())]
     for index, part in enumerate(parts[:-1]):
@@ -202,7 +203,8 @@ def check_after_hold(statement: str) -> Moment | None:
     query = next((index for index, part in enumerate(parts[:end]) if not (_SETTING.match(part) or _BEFORE_SNAPSHOT.match(part))), None)
     if query is None:
         return None
-    return Moment.AFTER if end == len(parts) and any(map(_BEFORE_SNAPSHOT.match, parts[:query])) else Moment.BEFORE
+    may_keep_writes = end < len(parts) or any(part.startswith("savepoint") for part in parts[query:])
+    return Moment.AFTER if not may_keep_writes and any(map(_BEFORE_SNAPSHOT.match, parts[:query])) else Moment.BEFORE
 
 
 def is_write(statement: str) -> bool:
