@@ -40,7 +40,7 @@ class Language:
     in_5c6c9cb: tuple[str, ...] = ()
     # The integrations that have the command `copy`.
     with_copy: tuple[str, ...] = ()
-    # The values of LOCK in the command `hold`, apart from `ordered`.
+    # The values of LOCK in the command `hold`, apart from `ordered` and `several`.
     locks: tuple[str, ...] = ("redis", "row")
     # True if SQL text is the driver's only way to begin and end a transaction. The library then rejects only the statements after its end.
     has_sql_transactions: bool = False
@@ -65,9 +65,11 @@ def build(*names: str) -> None:
     run(ROOT / "hack/build-clients.sh", *names)
 
 
+@functools.cache
 def packaged(language: str) -> Path:
+    """The link is resolved at once, because a build from other sources moves it."""
     build(f"{language}-library")
-    return CLIENTS / (f"{language}-library-{RELEASE}" if RELEASE else f"{language}-library")
+    return (CLIENTS / (f"{language}-library-{RELEASE}" if RELEASE else f"{language}-library")).resolve()
 
 
 class Libraries:
