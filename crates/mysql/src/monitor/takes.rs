@@ -14,7 +14,8 @@ use crate::{
 pub(super) async fn unblock(members: &[Arc<Member>]) {
     let members: Vec<_> = members.iter().filter(|member| member.may_enforce_keys()).collect();
     let Some(first) = members.first() else { return };
-    let _turn = first.context.server.tenant.enter(Work::Check).await;
+    // Not as a check, because a busy namespace may run only one, and this would wait for a whole round.
+    let _turn = first.context.server.tenant.enter(Work::Takeover).await;
     let search = async {
         let session = &mut first.context.connect().await?;
         let waiting = guards_with_waiting_takes(session).await?;

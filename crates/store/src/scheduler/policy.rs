@@ -15,7 +15,7 @@ const EXTENDED_SHARE: usize = 11;
 /// The kinds of operations, in the order of their priority. The two last take turns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
-    /// A fence read, an activation that is not known to be slow, or the opening of a guard.
+    /// A fence read, an activation that is not known to be slow, the opening of a guard, or a search for blocked takes.
     Takeover,
     /// An examination that repairs a guard, or without which a verdict stays too good or a revocation has no effect.
     Repair,
