@@ -59,6 +59,7 @@ mod secrets;
 mod service_account;
 mod serving;
 mod status;
+mod tenants;
 mod ui;
 mod verdicts;
 mod worker;

@@ -29,6 +29,7 @@ mod settings;
 mod shard;
 mod shards;
 mod state;
+mod turns;
 pub mod uninstall;
 mod watch;
 pub mod write;

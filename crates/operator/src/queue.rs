@@ -1,12 +1,9 @@
 //! Deduplicating work queue with delayed requeue. Different objects are reconciled concurrently, but each has
-//! at most one reconcile in progress.
+//! at most one reconcile in progress. [`Turns`] orders the objects that are due.
 
 use std::{
-    collections::{BTreeSet, HashMap},
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    collections::{BTreeSet, HashMap, HashSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -15,9 +12,12 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::objects::key::ObjectKey;
+use super::{
+    objects::key::ObjectKey,
+    turns::{Lane, RecentTakeovers, Turns},
+};
 
-/// The time for which a due object must have waited to count as a backlog.
+/// The time for which takeovers must have waited to count as a backlog.
 const BACKLOG_AGE: Duration = Duration::from_millis(100);
 
 /// The delay before an object is requeued. `None` waits for the next event.
@@ -31,116 +31,168 @@ pub(super) struct Queue(Arc<QueueState>);
 struct QueueState {
     schedule: Mutex<Schedule>,
     changed: Notify,
-    /// The number of reconciles in [`Queue::while_idle`].
-    idle: AtomicUsize,
+    takeovers: Arc<Mutex<RecentTakeovers>>,
+}
+
+/// When an object is reconciled, the earliest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Due {
+    First,
+    Takeover,
+    At(Instant),
 }
 
 #[derive(Debug, Default)]
 struct Schedule {
-    /// The waiting objects, ordered by due time.
+    /// The objects that are not due yet, ordered by due time.
     order: BTreeSet<(Instant, ObjectKey)>,
-    /// The due time of each waiting object.
-    waiting: HashMap<ObjectKey, Instant>,
+    /// The due time of each of those objects.
+    delayed: HashMap<ObjectKey, Instant>,
+    due: Turns,
     /// The objects being reconciled, with the next due time of those that were queued again meanwhile.
-    running: HashMap<ObjectKey, Option<Instant>>,
+    running: HashMap<ObjectKey, Option<Due>>,
+    /// See [`Queue::set_failing`].
+    failing: HashSet<ObjectKey>,
 }
 
 impl Schedule {
     /// Schedules an object. If it is already scheduled, the earlier time wins.
-    fn insert(&mut self, key: &ObjectKey, at: Instant) {
+    fn insert(&mut self, key: &ObjectKey, due: Due, now: Instant) {
         if let Some(again) = self.running.get_mut(key) {
-            *again = Some(again.map_or(at, |scheduled| scheduled.min(at)));
+            *again = Some(again.map_or(due, |scheduled| scheduled.min(due)));
             return;
         }
-        match self.waiting.get_mut(key) {
-            Some(scheduled) if *scheduled <= at => return,
-            Some(scheduled) => {
-                self.order.remove(&(*scheduled, key.clone()));
-                *scheduled = at;
+        if let Some(&at) = self.delayed.get(key) {
+            if Due::At(at) <= due {
+                return;
             }
-            None => drop(self.waiting.insert(key.clone(), at)),
+            self.delayed.remove(key);
+            self.order.remove(&(at, key.clone()));
         }
-        self.order.insert((at, key.clone()));
+        match due {
+            Due::At(at) if at > now => {
+                if !self.due.contains(key) {
+                    self.delayed.insert(key.clone(), at);
+                    self.order.insert((at, key.clone()));
+                }
+            }
+            Due::At(_) if self.failing.contains(key) => self.due.push(key, Lane::Retry, false, now),
+            Due::At(_) => self.due.push(key, Lane::Change, false, now),
+            Due::First | Due::Takeover => self.due.push(key, Lane::Takeover, due == Due::First, now),
+        }
     }
 
-    /// Takes the next due object. If none is due, the error holds the next due time, if any.
-    fn pop_due(&mut self, now: Instant) -> Result<ObjectKey, Option<Instant>> {
-        match self.order.first() {
-            Some((at, _)) if *at > now => return Err(Some(*at)),
-            None => return Err(None),
-            Some(_) => {}
+    /// Takes the next object that may start. If there is none, the error holds the time to try again, if any.
+    fn pop_due(
+        &mut self,
+        concurrency: usize,
+        takeovers: &mut RecentTakeovers,
+        now: Instant,
+    ) -> Result<ObjectKey, Option<Instant>> {
+        while self.order.first().is_some_and(|(at, _)| *at <= now)
+            && let Some((at, key)) = self.order.pop_first()
+        {
+            self.delayed.remove(&key);
+            self.insert(&key, Due::At(at), now);
         }
-        let (_, key) = self.order.pop_first().ok_or(None)?;
-        self.waiting.remove(&key);
-        if self.waiting.is_empty() {
-            // Release the capacity from start-up, when every object is queued.
-            self.waiting.shrink_to(64);
+        let next_due = self.order.first().map(|(at, _)| *at);
+        let popped = self.due.pop(concurrency, takeovers, now);
+        let (key, lane) = popped.map_err(|at| [at, next_due].into_iter().flatten().min())?;
+        if lane == Lane::Takeover {
+            takeovers.record(key.namespace(), now);
         }
         self.running.insert(key.clone(), None);
         Ok(key)
     }
 
-    fn finish(&mut self, key: &ObjectKey, next: Option<Instant>) {
+    fn finish(&mut self, key: &ObjectKey, next: RequeueAfter, now: Instant) {
+        self.due.leave(key);
         let woken = self.running.remove(key).flatten();
-        if let Some(at) = [woken, next].into_iter().flatten().min() {
-            self.insert(key, at);
+        let next = next.and_then(|wait| now.checked_add(wait)).map(Due::At);
+        if let Some(due) = [woken, next].into_iter().flatten().min() {
+            self.insert(key, due, now);
         }
     }
 }
 
 impl Queue {
-    /// Queues an object to be reconciled as soon as possible.
+    /// Creates another queue, whose work also yields to the takeovers in this one.
+    pub(super) fn companion(&self) -> Self {
+        Self(Arc::new(QueueState { takeovers: Arc::clone(&self.0.takeovers), ..QueueState::default() }))
+    }
+
+    fn insert(&self, key: &ObjectKey, due: Due) {
+        self.0.schedule.lock().insert(key, due, Instant::now());
+        self.0.changed.notify_one();
+    }
+
+    /// Queues an object to be reconciled in its turn.
     pub(super) fn push(&self, key: &ObjectKey) {
         self.push_all([key]);
     }
 
-    /// Queues an object ahead of those that are already due.
-    pub(super) fn push_first(&self, key: &ObjectKey) {
-        let mut schedule = self.0.schedule.lock();
-        let first = schedule.order.first().map_or_else(Instant::now, |(at, _)| Instant::now().min(*at));
-        schedule.insert(key, first.checked_sub(Duration::from_nanos(1)).unwrap_or(first));
-        self.0.changed.notify_one();
+    /// Queues a lock whose owner changes, ahead of other work.
+    pub(super) fn push_takeover(&self, key: &ObjectKey) {
+        self.insert(key, Due::Takeover);
     }
 
-    /// Whether an object is due, and waits for a place among the running reconciles.
-    pub(super) fn has_backlog(&self) -> bool {
-        self.0.schedule.lock().order.first().is_some_and(|(at, _)| at.elapsed() > BACKLOG_AGE)
+    /// Queues an object ahead of all others of its namespace.
+    pub(super) fn push_first(&self, key: &ObjectKey) {
+        self.insert(key, Due::First);
     }
 
     /// Queues an object to be reconciled after a delay, unless it is due earlier.
     pub(super) fn push_after(&self, key: &ObjectKey, delay: Duration) {
-        self.0.schedule.lock().insert(key, Instant::now() + delay);
-        self.0.changed.notify_one();
+        self.insert(key, Due::At(Instant::now() + delay));
     }
 
-    /// Awaits something slow within a reconcile, which meanwhile does not count towards the concurrency.
-    pub(super) async fn while_idle<T>(&self, wait: impl Future<Output = T>) -> T {
-        struct Idle<'a>(&'a AtomicUsize);
+    /// Whether takeovers wait for a place among the running reconciles.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.0.schedule.lock().due.backlog_since().is_some_and(|since| since.elapsed() > BACKLOG_AGE)
+    }
+
+    /// Sets whether an object's status reports that its store fails. Its events then count as retries, which are
+    /// served last and slowly, so that status must not have a good verdict.
+    pub(super) fn set_failing(&self, key: &ObjectKey, is_failing: bool) {
+        let failing = &mut self.0.schedule.lock().failing;
+        if is_failing {
+            failing.insert(key.clone());
+        } else {
+            failing.remove(key);
+        }
+    }
+
+    pub(super) fn is_failing(&self, key: &ObjectKey) -> bool {
+        self.0.schedule.lock().failing.contains(key)
+    }
+
+    /// Awaits something slow within the reconcile of `key`, which meanwhile leaves its place to another.
+    pub(super) async fn while_idle<T>(&self, key: &ObjectKey, wait: impl Future<Output = T>) -> T {
+        struct Idle<'a>(&'a QueueState, &'a ObjectKey);
         impl Drop for Idle<'_> {
             fn drop(&mut self) {
-                self.0.fetch_sub(1, Ordering::Relaxed);
+                self.0.schedule.lock().due.reenter(self.1);
             }
         }
-        self.0.idle.fetch_add(1, Ordering::Relaxed);
-        let _idle = Idle(&self.0.idle);
+        self.0.schedule.lock().due.leave(key);
+        let _idle = Idle(&self.0, key);
         self.0.changed.notify_one();
         wait.await
     }
 
     /// Queues several objects.
     pub(super) fn push_all<'a>(&self, keys: impl IntoIterator<Item = &'a ObjectKey>) {
-        let now = Instant::now();
-        let mut schedule = self.0.schedule.lock();
-        let mut is_new = false;
-        for key in keys {
-            schedule.insert(key, now);
-            is_new = true;
-        }
-        drop(schedule);
+        let mut keys: Vec<_> = keys.into_iter().collect();
         // A Lease renewal yields no keys and must not wake the queue's task.
-        if is_new {
-            self.0.changed.notify_one();
+        if keys.is_empty() {
+            return;
         }
+        keys.sort_unstable();
+        let (now, mut schedule) = (Instant::now(), self.0.schedule.lock());
+        for key in keys {
+            schedule.insert(key, Due::At(now), now);
+        }
+        self.0.changed.notify_one();
     }
 
     /// Calls `reconcile` for each due object, at most `concurrency` concurrently. After `stop` is cancelled,
@@ -155,11 +207,8 @@ impl Queue {
     {
         let mut running = FuturesUnordered::new();
         while !stop.is_cancelled() {
-            let next = if running.len() < concurrency + self.0.idle.load(Ordering::Relaxed) {
-                self.0.schedule.lock().pop_due(Instant::now())
-            } else {
-                Err(None)
-            };
+            let next =
+                self.0.schedule.lock().pop_due(concurrency, &mut self.0.takeovers.lock(), Instant::now());
             let next = match next {
                 Ok(key) => {
                     let reconciling = reconcile(key.clone());
@@ -191,7 +240,7 @@ impl Queue {
     }
 
     fn finish(&self, (key, next): (ObjectKey, RequeueAfter)) {
-        self.0.schedule.lock().finish(&key, next.and_then(|wait| Instant::now().checked_add(wait)));
+        self.0.schedule.lock().finish(&key, next, Instant::now());
     }
 }
 
@@ -247,7 +296,10 @@ mod tests {
             run_reconciles(&queue, 1, 2, SECOND, None).await,
             [("a".into(), Duration::ZERO), ("b".into(), SECOND)]
         );
-        assert_eq!(queue.0.schedule.lock().pop_due(Instant::now()), Err(None));
+        assert_eq!(
+            queue.0.schedule.lock().pop_due(1, &mut RecentTakeovers::default(), Instant::now()),
+            Err(None)
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -255,6 +307,7 @@ mod tests {
         let queue = Queue::default();
         queue.push_after(&key("a"), SECOND * 5);
         queue.push_all(&[key("b"), key("c")]);
+        queue.push_takeover(&key("b"));
         assert!(!queue.has_backlog());
         tokio::time::sleep(SECOND).await;
         assert!(queue.has_backlog());
@@ -266,12 +319,23 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_failing_object_goes_last_unless_it_is_taken_over() {
+        let queue = Queue::default();
+        queue.set_failing(&key("a"), true);
+        queue.set_failing(&key("c"), true);
+        queue.push_all(&[key("a"), key("b"), key("c")]);
+        queue.push_takeover(&key("c"));
+        let order = run_reconciles(&queue, 1, 3, SECOND, None).await;
+        assert_eq!(order.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["c", "b", "a"]);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn an_idle_reconcile_leaves_its_place_to_another() {
         let (queue, stop) = (Queue::default(), CancellationToken::new());
         queue.push_all(&[key("a"), key("b")]);
         let reconcile = async |key: ObjectKey| {
             if key.name() == "a" {
-                queue.while_idle(stop.cancelled()).await;
+                queue.while_idle(&key, stop.cancelled()).await;
             }
             stop.cancel();
             None

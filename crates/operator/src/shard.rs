@@ -24,6 +24,7 @@ use super::{
     objects::{
         fingerprint::fingerprint,
         key::{ObjectKey, SpecVersion, key_of, spec_version},
+        trim::trimming,
     },
     queue::{Queue, RequeueAfter},
     settings::Settings,
@@ -44,7 +45,10 @@ use super::{
         unclassified::Unclassified,
         watch_health::{self, WatchHealth, Watches},
     },
-    write::{events::EventPublisher, replica_conflicts::RecentWrites, reservation::Reservations},
+    write::{
+        events::EventPublisher, replica_conflicts::RecentWrites, reservation::Reservations,
+        status::StatusWriter,
+    },
 };
 
 /// The start time and the result of a fence read.
@@ -64,6 +68,8 @@ pub(super) fn activation_id(owner: &Owner, boundary: &WriteBoundary) -> Activati
 /// The clients, caches and queues of one scope.
 pub(super) struct Shard {
     pub(super) client: Client,
+    /// The client for reads of locks and boundaries. It removes the metadata that no decision reads.
+    pub(super) trimming_client: Client,
     /// The client for watches. It records each response in `watch_health`.
     pub(super) watch_client: Client,
     pub(super) namespace: Option<String>,
@@ -120,8 +126,9 @@ pub(super) struct ShardJobs {
     pub(super) cleanups: Arc<Cleanups>,
 }
 
-/// What writes to the API server, apart from statuses, and the record of recent writes.
+/// What writes to the API server, and the record of recent writes.
 pub(super) struct ShardWriters {
+    pub(super) statuses: StatusWriter,
     pub(super) events: EventPublisher,
     pub(super) recent_writes: RecentWrites,
     pub(super) reservations: Reservations,
@@ -152,6 +159,7 @@ pub(super) struct ShardConfig {
 
 impl Shard {
     pub(super) fn new(config: ShardConfig) -> Self {
+        let (trimming_client, lock_queue) = (trimming(config.client.clone()), Queue::default());
         Self {
             caches: ShardCaches {
                 locks: Cache::default(),
@@ -167,8 +175,8 @@ impl Shard {
                 own_identity: OnceCell::new(),
             },
             jobs: ShardJobs {
-                activations: BackgroundJobs::default(),
-                fence_reads: BackgroundJobs::default(),
+                activations: BackgroundJobs::for_takeovers(),
+                fence_reads: BackgroundJobs::for_takeovers(),
                 proofs: Arc::new(Proofs::new(Arc::clone(&config.backends))),
                 coverage: CoverageChecks::new(config.guards),
                 ledgers: Ledgers::default(),
@@ -176,6 +184,7 @@ impl Shard {
                 cleanups: config.cleanups,
             },
             writers: ShardWriters {
+                statuses: StatusWriter::new(config.client.clone(), trimming_client.clone()),
                 events: EventPublisher::new(config.client.clone()),
                 recent_writes: RecentWrites::default(),
                 reservations: Reservations::new(config.client.clone()),
@@ -187,8 +196,9 @@ impl Shard {
             backends: config.backends,
             metrics: config.metrics,
             deletions: config.deletions,
-            lock_queue: Queue::default(),
-            boundary_queue: Queue::default(),
+            boundary_queue: lock_queue.companion(),
+            lock_queue,
+            trimming_client,
             client: config.client,
             watch_health: config.watch_health,
             is_leader: config.is_leader,
@@ -283,6 +293,7 @@ impl Shard {
     /// Drops all state of a deleted lock.
     pub(super) fn forget_lock(&self, key: &ObjectKey) {
         self.caches.locks.remove(key);
+        self.lock_queue.set_failing(key, false);
         self.follow_lease(key, None);
         self.caches.pods.follow(key, None);
         self.writers.recent_writes.forget(key);
@@ -292,6 +303,7 @@ impl Shard {
     /// Drops all state of a deleted boundary.
     pub(super) fn forget_boundary(&self, key: &ObjectKey) {
         self.caches.boundaries.remove(key);
+        self.boundary_queue.set_failing(key, false);
         self.forget_evidence(key);
         self.caches.failovers.deleted(key);
         self.jobs.coverage.forget(key);

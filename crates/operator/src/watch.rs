@@ -20,7 +20,7 @@ use fencedlock_core::api::{
 use futures::{Stream, StreamExt};
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
 use kube::{
-    Api, Resource, ResourceExt,
+    Api, Client, Resource, ResourceExt,
     core::PartialObjectMeta,
     runtime::{
         WatchStreamExt,
@@ -37,6 +37,7 @@ use super::{
         lease::LeaseEvent,
         parsed::ParsedObject,
         summary::NameBit,
+        trim::trimming,
     },
     reconcile::deletion,
     shard::Shard,
@@ -46,14 +47,14 @@ use super::{
     },
 };
 
-fn api<K>(shard: &Shard) -> Api<K>
+fn api<K>(shard: &Shard, client: Client) -> Api<K>
 where
     K: Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>,
 {
-    shard.namespace.as_deref().map_or_else(
-        || Api::all(shard.watch_client.clone()),
-        |ns| Api::namespaced(shard.watch_client.clone(), ns),
-    )
+    match &shard.namespace {
+        Some(namespace) => Api::namespaced(client, namespace),
+        None => Api::all(client),
+    }
 }
 
 /// The backoff before a watch is restarted.
@@ -178,7 +179,11 @@ pub(super) async fn locks(shard: Arc<Shard>) {
     let on_event = |event: Event<ParsedObject<FencedLock>>| match &event {
         Event::Apply(lock) => {
             let key = cache_lock(&shard, lock, false);
-            shard.lock_queue.push(&key);
+            if lock.object.as_ref().is_ok_and(may_request_revocation) {
+                shard.lock_queue.push_takeover(&key);
+            } else {
+                shard.lock_queue.push(&key);
+            }
             shard.boundary_queue.push_all(&shard.caches.boundaries_by_lock.members(&key));
         }
         Event::Delete(lock) => {
@@ -193,6 +198,12 @@ pub(super) async fn locks(shard: Arc<Shard>) {
         }
     };
     run_watch(&shard, events, &shard.caches.watches.locks, "fencedlocks.fencedlock.dev", on_event).await;
+}
+
+/// Whether a spec with a revocation has not been evaluated yet.
+fn may_request_revocation(lock: &FencedLock) -> bool {
+    let evaluated = lock.status.as_ref().and_then(|status| status.observed_generation);
+    lock.spec.revoke.is_some() && evaluated != lock.metadata.generation
 }
 
 /// Caches a lock from the watch and subscribes it to its Lease.
@@ -298,7 +309,8 @@ where
         + Send
         + 'static,
 {
-    watcher(api::<ParsedObject<K>>(shard), config(shard)).default_backoff()
+    watcher(api::<ParsedObject<K>>(shard, trimming(shard.watch_client.clone())), config(shard))
+        .default_backoff()
 }
 
 /// Watches the Leases of the scope. Renewals and Leases that no lock follows cause no reconcile.
@@ -311,12 +323,20 @@ pub(super) async fn leases(shard: Arc<Shard>) {
     } else {
         config(&shard)
     };
-    let events = || watcher(api::<LeaseEvent>(&shard), config.clone()).default_backoff();
+    let events =
+        || watcher(api::<LeaseEvent>(&shard, shard.watch_client.clone()), config.clone()).default_backoff();
     let state = |lease: &LeaseEvent| lease.view.clone();
     let on_event = |event: Event<LeaseEvent>| {
-        // First, because `follow` starts the reconcile that needs the renewal.
+        // First, because the reconciles that are queued below need the renewal.
         record_renewal(&shard, &event);
-        let key = follow(&shard, &shard.caches.leases, &event, state);
+        let (key, woken) = follow(&shard.caches.leases, &event, state);
+        for lock in &woken {
+            if is_takeover(&shard, lock, &event) {
+                shard.lock_queue.push_takeover(lock);
+            } else {
+                shard.lock_queue.push(lock);
+            }
+        }
         match (&event, key) {
             (Event::Apply(lease) | Event::InitApply(lease), Some(key)) => {
                 shard.caches.unclassified.apply_event(key, lease, Instant::now());
@@ -327,6 +347,15 @@ pub(super) async fn leases(shard: Arc<Shard>) {
         }
     };
     run_watch(&shard, events, &shard.caches.watches.leases, "leases.coordination.k8s.io", on_event).await;
+}
+
+/// Whether an event shows a new holder of the lock's Lease. In a list, a holder without any grant is not new: it may
+/// have been waiting for a dead store since before the operator started.
+fn is_takeover(shard: &Shard, lock: &ObjectKey, event: &Event<LeaseEvent>) -> bool {
+    let (Event::Apply(lease) | Event::InitApply(lease)) = event else { return false };
+    let Some(Ok(Some(holder))) = lease.view.as_ref().map(|view| &view.holder) else { return false };
+    let is_listed = matches!(event, Event::InitApply(_));
+    shard.caches.locks.matches(lock, |summary| !summary.is_granted_to(holder).unwrap_or(is_listed))
 }
 
 fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
@@ -346,29 +375,31 @@ fn record_renewal(shard: &Shard, event: &Event<LeaseEvent>) {
 
 /// Watches the metadata of pods. Those that hold no lock are dropped.
 pub(super) async fn pods(shard: Arc<Shard>) {
-    let events = || watcher(api::<PartialObjectMeta<Pod>>(&shard), config(&shard)).default_backoff();
+    let events = || {
+        watcher(api::<PartialObjectMeta<Pod>>(&shard, shard.watch_client.clone()), config(&shard))
+            .default_backoff()
+    };
     let state = |pod: &PartialObjectMeta<Pod>| {
         let uid = pod.uid().unwrap_or_default();
         let resource_version = pod.resource_version().unwrap_or_default();
         Some(CachedPod { uid, resource_version, view: None })
     };
-    let on_event = |event| drop(follow(&shard, &shard.caches.pods, &event, state));
+    let on_event = |event| shard.lock_queue.push_all(&follow(&shard.caches.pods, &event, state).1);
     run_watch(&shard, events, &shard.caches.watches.pods, "pods", on_event).await;
 }
 
-/// Applies a watch event to `followed` and requeues the affected locks. An unparsable object requeues its
-/// followers, so that they report it. Returns the object's key.
+/// Applies a watch event to `followed`. Returns the object's key, and the locks to requeue. For an unparsable object
+/// these are all its followers, so that they report it.
 fn follow<K, T>(
-    shard: &Shard,
     followed: &Followed<T>,
     event: &Event<K>,
     state: impl Fn(&K) -> Option<T>,
-) -> Option<ObjectKey>
+) -> (Option<ObjectKey>, Vec<ObjectKey>)
 where
     K: ResourceExt,
     T: super::state::followed::Followable,
 {
-    let (key, wake) = match event {
+    match event {
         Event::Apply(object) | Event::InitApply(object) | Event::Delete(object) => {
             let key = key_of(object);
             let wake = match state(object) {
@@ -383,7 +414,5 @@ where
             (None, Vec::new())
         }
         Event::InitDone => (None, followed.finish_relist()),
-    };
-    shard.lock_queue.push_all(&wake);
-    key
+    }
 }

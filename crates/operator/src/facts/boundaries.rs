@@ -76,7 +76,7 @@ pub(crate) async fn read_boundaries(shard: &Shard, observed: &mut LockSnapshot) 
     let (namespace, name) = key.parts();
     let request =
         ApiRequest { verb: "list", resource: "writeboundaries.fencedlock.dev", namespace, name: "" };
-    let api = Api::<ParsedObject<WriteBoundary>>::namespaced(shard.client.clone(), namespace);
+    let api = Api::<ParsedObject<WriteBoundary>>::namespaced(shard.trimming_client.clone(), namespace);
     observed.boundaries_fresh = true;
     let list = async move {
         let list = api.list(&ListParams::default()).await.map_err(Arc::new)?;

@@ -1,19 +1,23 @@
 //! The fences of a lock's boundaries, read before an epoch is minted.
 
 use std::{
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use fencedlock_core::{api::WriteBoundary, epoch::mint::TrustedFence};
 use fencedlock_rules::conditions::ActivationState;
-use fencedlock_store::{Backend, Owner, fence::owner};
+use fencedlock_store::{Backend, Observation, Owner, fence::owner};
 
 use crate::{
     decide::{BoundaryEntry, BoundaryEntryState, LockSnapshot, UnreadFence},
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{FenceRead, Shard},
-    state::background::{JobFailure, JobProgress, with_timeout},
+    state::{
+        background::{JobEvent, JobFailure, JobProgress, with_timeout},
+        outages::StoreId,
+    },
 };
 
 fn trusted(name: &str, fence: &fencedlock_store::Fence) -> TrustedFence {
@@ -63,6 +67,7 @@ pub(crate) fn start_reads(
         shard.jobs.fence_reads.get_or_start(
             &key_of(&**object),
             &spec_version(object),
+            StoreId::of(object),
             work,
             waker(shard, lock),
         );
@@ -72,25 +77,20 @@ pub(crate) fn start_reads(
 
 /// Reads the fences into `observed`, waiting at most `READ_WAIT`.
 pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot) {
-    let boundaries = start_reads(shard, &key_of(&*observed.lock), &observed.boundaries);
+    let lock = key_of(&*observed.lock);
+    let boundaries = start_reads(shard, &lock, &observed.boundaries);
     let keys: Vec<_> = boundaries.iter().map(|(_, object, _)| key_of(&**object)).collect();
     shard.jobs.fence_reads.wait_until_idle(&keys, PROMPT_WAIT).await;
     if keys.iter().any(|key| shard.jobs.fence_reads.is_running(key)) {
         let remaining = READ_WAIT.saturating_sub(PROMPT_WAIT);
-        shard.lock_queue.while_idle(shard.jobs.fence_reads.wait_until_idle(&keys, remaining)).await;
+        shard.lock_queue.while_idle(&lock, shard.jobs.fence_reads.wait_until_idle(&keys, remaining)).await;
     }
     let owner = observed.lock.status.as_ref().and_then(owner);
     for (name, object, _) in boundaries {
-        let observation = match shard.jobs.fence_reads.peek(&key_of(&*object), &spec_version(&object)) {
-            Some(JobProgress::Done((_, observation))) => observation,
-            Some(JobProgress::Failed(failure, _)) => {
-                let unread =
-                    if failure.fault.is_some() { UnreadFence::Misconfigured } else { UnreadFence::Failed };
-                observed.unreadable_fences.insert(name, unread(failure.cause));
-                continue;
-            }
-            Some(JobProgress::Running) | None => {
-                observed.unreadable_fences.insert(name, UnreadFence::UnderWay);
+        let observation = match observation(shard, &object) {
+            Ok(observation) => observation,
+            Err(unread) => {
+                observed.unreadable_fences.insert(name, unread);
                 continue;
             }
         };
@@ -106,6 +106,26 @@ pub(crate) async fn read_fences(shard: &Arc<Shard>, observed: &mut LockSnapshot)
         observed.fences.extend(fence.filter(|_| observation.trusted));
     }
     observed.fences_read = true;
+}
+
+/// The result of a read, or why there is none.
+fn observation(shard: &Shard, boundary: &WriteBoundary) -> Result<Observation, UnreadFence> {
+    match shard.jobs.fence_reads.peek(&key_of(boundary), &spec_version(boundary)) {
+        Some(JobProgress::Done((_, observation))) => Ok(observation),
+        Some(JobProgress::Failed(failure, _)) if failure.fault.is_some() => {
+            Err(UnreadFence::Misconfigured(failure.cause))
+        }
+        Some(JobProgress::Failed(failure, _)) => Err(UnreadFence::Failed(failure.cause)),
+        Some(JobProgress::Running) | None => Err(UnreadFence::UnderWay),
+    }
+}
+
+/// The fences whose reads have failed or not ended.
+pub(crate) fn unread(shard: &Shard, boundaries: ReadableBoundaries) -> BTreeMap<String, UnreadFence> {
+    boundaries
+        .into_iter()
+        .filter_map(|(name, object, _)| Some((name, observation(shard, &object).err()?)))
+        .collect()
 }
 
 /// Discards the cached fence reads, so that the next minting repeats them.
@@ -126,9 +146,9 @@ fn observe(
     async move { with_timeout(timeout, backend.observe()).await.map(|observation| (started, observation)) }
 }
 
-/// Requeues a lock ahead of others, so that takeovers in progress end before further ones begin.
-pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl FnOnce() + Send + 'static {
+/// Requeues a lock. Unless its job has failed, it goes first, so that takeovers in progress end before others begin.
+pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) + Send + 'static {
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
-    move || queue.push_first(&lock)
+    move |event| if event == JobEvent::Failed { queue.push(&lock) } else { queue.push_first(&lock) }
 }

@@ -25,7 +25,7 @@ use crate::{
 pub(crate) async fn fresh_lock(shard: &Shard, key: &ObjectKey) -> Result<Option<Arc<FencedLock>>, Error> {
     let (namespace, name) = key.parts();
     let step = ApiRequest { verb: "get", resource: "fencedlocks.fencedlock.dev", namespace, name };
-    match Api::<FencedLock>::namespaced(shard.client.clone(), namespace).get_opt(name).await {
+    match Api::<FencedLock>::namespaced(shard.trimming_client.clone(), namespace).get_opt(name).await {
         Ok(lock) => Ok(lock.map(Arc::new)),
         Err(error) => Err(step.classify(&error)),
     }

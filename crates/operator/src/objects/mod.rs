@@ -7,3 +7,4 @@ pub(crate) mod lease;
 pub(crate) mod parsed;
 pub(super) mod protection;
 pub(crate) mod summary;
+pub(crate) mod trim;

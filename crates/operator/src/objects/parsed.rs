@@ -18,7 +18,7 @@ pub(crate) struct ParsedObject<K: HasAdditions> {
     pub(crate) object: Result<K, Malformed>,
     /// The fields that `K` lacks. Empty for a malformed object.
     pub(crate) additions: K::Additions,
-    /// The object's JSON without its managed fields.
+    /// The object's JSON.
     pub(crate) text: Box<str>,
 }
 
@@ -43,10 +43,9 @@ impl ParsedObject<WriteBoundary> {
     }
 }
 
-impl<K: HasAdditions + Resource + Serialize> ParsedObject<K> {
+impl<K: HasAdditions + Serialize> ParsedObject<K> {
     /// Wraps an object that is already parsed.
-    pub(crate) fn from_object(mut extended: Extended<K>) -> serde_json::Result<Self> {
-        extended.meta_mut().managed_fields = None;
+    pub(crate) fn from_object(extended: Extended<K>) -> serde_json::Result<Self> {
         let text = serde_json::to_string(&extended)?.into();
         Ok(Self { object: Ok(extended.object), additions: extended.additions, text })
     }
@@ -81,29 +80,8 @@ impl<K: HasAdditions + DeserializeOwned> ParsedObject<K> {
 impl<'de, K: HasAdditions + DeserializeOwned> Deserialize<'de> for ParsedObject<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Box::<RawValue>::deserialize(deserializer)?;
-        Self::from_json(without_managed_fields(text.get())).map_err(D::Error::custom)
+        Self::from_json(text.into()).map_err(D::Error::custom)
     }
-}
-
-/// Empties `metadata.managedFields`, which accounts for most of an object's size and parsing time.
-fn without_managed_fields(text: &str) -> Box<str> {
-    #[derive(Deserialize)]
-    struct Object<'a> {
-        #[serde(borrow)]
-        metadata: Metadata<'a>,
-    }
-    #[derive(Deserialize)]
-    struct Metadata<'a> {
-        #[serde(borrow, rename = "managedFields")]
-        managed_fields: &'a RawValue,
-    }
-    let Ok(Object { metadata: Metadata { managed_fields } }) = serde_json::from_str(text) else {
-        return text.into();
-    };
-    let start = managed_fields.get().as_ptr().addr() - text.as_ptr().addr();
-    let before = &text[..start];
-    let after = &text[start + managed_fields.get().len()..];
-    [before, "[]", after].concat().into()
 }
 
 impl<K: HasAdditions + Resource> Resource for ParsedObject<K> {
@@ -158,23 +136,5 @@ mod tests {
         let nothing: ParsedObject<WriteBoundary> =
             serde_json::from_value(json!({"metadata": {"name": "b"}, "spec": []})).unwrap();
         assert_eq!(nothing.object.unwrap_err().lock_ref, None);
-    }
-
-    #[test]
-    fn only_managed_fields_are_stripped() {
-        let fields = r#"[{"manager": "x [", "fieldsV1": {"f:spec": {".": {}, "k:{\"name\":\"a\"}": {}}}}]"#;
-        for (before, after) in [("", ""), (r#""name": "é", "#, r#", "labels": {"managedFields": "[]"}"#)] {
-            let text = |fields: &str| {
-                format!(
-                    r#"{{"spec": {{}}, "metadata": {{{before}"managedFields": {fields}{after}}}, "status": 1}}"#
-                )
-            };
-            assert_eq!(&*without_managed_fields(&text(fields)), text("[]"));
-        }
-        for text in
-            [r#"{"metadata": {"name": "a"}}"#, "[]", r#"{"spec": {"managedFields": [1]}, "metadata": {}}"#]
-        {
-            assert_eq!(&*without_managed_fields(text), text);
-        }
     }
 }

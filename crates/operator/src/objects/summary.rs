@@ -8,6 +8,7 @@ use fencedlock_core::api::{
     LockAdditions, LockClass, OwnerGrant, Verdict, WriteBoundary,
     conditions::{boundary as on_boundary, is_false},
 };
+use fencedlock_core::epoch::Holder;
 use k8s_openapi::jiff::Timestamp;
 
 use super::{display::DisplayDigest, fingerprint::fingerprint, protection::Protection};
@@ -36,9 +37,16 @@ pub(crate) struct LockSummary {
     pub(crate) display: DisplayDigest,
     /// A 64-bit Bloom filter of the names in `spec.writeBoundaries`.
     boundary_filter: u64,
+    /// The fingerprint of the grant's holder, if there is a grant.
+    holder: Option<u64>,
 }
 
 impl LockSummary {
+    /// Whether the lock's grant is for this holder. `None` if it has no grant.
+    pub(crate) fn is_granted_to(&self, holder: &Holder) -> Option<bool> {
+        self.holder.map(|granted| granted == fingerprint(holder))
+    }
+
     /// Whether the lock may list a boundary of this name. Two names can share a bit.
     pub(crate) const fn may_list(&self, boundary: NameBit) -> bool {
         self.boundary_filter & boundary.0 != 0
@@ -70,6 +78,7 @@ impl Summarise for FencedLock {
             deletion_policy: additions.status.deletion_policy,
             protection: Protection::new(lock),
             display: DisplayDigest::new(&additions.status.problems, additions.status.holder_name.as_deref()),
+            holder: status.and_then(|status| status.grant.as_ref()).map(|grant| fingerprint(&grant.holder)),
             boundary_filter: listed.fold(0, |bits, name| bits | NameBit::new(name).0),
         }
     }

@@ -17,7 +17,10 @@ use crate::{
     facts::fences::waker,
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{Shard, activation_id},
-    state::background::{JobFailure, JobProgress, with_timeout},
+    state::{
+        background::{JobEvent, JobFailure, JobProgress, with_timeout},
+        outages::StoreId,
+    },
 };
 
 /// The shortest remaining backoff among the failed activations and fence reads.
@@ -142,9 +145,11 @@ pub(crate) fn activate(
     };
     let wake_lock = waker(shard, &key_of(lock));
     let queue = shard.boundary_queue.clone();
-    let wake = move || {
-        wake_lock();
-        queue.push(&key);
+    let wake = move |event| {
+        wake_lock(event);
+        if event != JobEvent::Resumed {
+            queue.push(&key);
+        }
     };
-    Some(shard.jobs.activations.get_or_start(&key_of(boundary), &job_id, work, wake))
+    Some(shard.jobs.activations.get_or_start(&key_of(boundary), &job_id, StoreId::of(boundary), work, wake))
 }

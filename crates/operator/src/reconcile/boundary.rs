@@ -103,6 +103,11 @@ async fn update_status(
     let deferral =
         deferral::of_status(&observed, &decision, is_reading, shard.lock_queue.has_backlog(), may_record);
 
+    let store_fails = matches!(observed.health.answers, Some(Err(_)))
+        || shard.lock_queue.is_failing(&key.sibling(&boundary.spec.lock_ref.name));
+    // The loss of a proof is never delayed.
+    let has_proof = decision.status.proof.is_some() || decide::boundary::has_published_proof(boundary);
+    shard.boundary_queue.set_failing(key, store_fails && !has_proof);
     publish_guard(shard, key, &observed, decision.is_guard_proven);
     if !may_be_open {
         record_guard(shard, boundary, &decision.status);
@@ -190,7 +195,7 @@ async fn write(
         // lock must still see the evidence.
         let replication = next.replication.clone();
         let additions = with_fields!(BoundaryAdditions { status: next, ..additions.clone() });
-        let written = status::record_boundary(&shard.client, boundary, decision.status, additions).await;
+        let written = shard.writers.statuses.record_boundary(boundary, decision.status, additions).await;
         let written =
             written.inspect_err(|_| shard.lock_queue.push(&key.sibling(&boundary.spec.lock_ref.name)))?;
         let recorded = written.status.clone().unwrap_or_default();

@@ -83,13 +83,13 @@ impl PlannedJobs {
         let examination = self.examination.and_then(|(backend, planned)| {
             let callbacks = || (change_callback(shard, key), requeue());
             shard.jobs.boundary_watches.follow(key, spec_version(boundary), &*backend, callbacks);
-            shard.jobs.proofs.start_due(boundary, planned, Timestamp::now(), requeue())
+            shard.jobs.proofs.start_due(boundary, planned, Timestamp::now(), queue)
         });
         let permissions =
             self.permissions.and_then(|next| shard.jobs.coverage.start_due(boundary, next, timeout, queue));
         let mut ledger = self.ledger_due_in;
         if ledger == Some(Duration::ZERO) {
-            shard.jobs.ledgers.start(boundary, shard.backends.count_ledger(boundary), timeout, requeue());
+            shard.jobs.ledgers.start(boundary, shard.backends.count_ledger(boundary), timeout, queue);
             ledger = Some(timeout);
         }
         [examination, permissions, ledger].into_iter().flatten().min().map(|wait| wait.saturating_add(MARGIN))

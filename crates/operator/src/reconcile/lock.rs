@@ -9,14 +9,17 @@ use std::{
 use fencedlock_core::{
     api::{
         DeletionPolicy, Fenced, FencedLock, FencedLockStatus, GuardMode, Problem, ProblemExt, Verdict,
-        conditions::reason,
+        conditions::{find, lock as on_lock, reason},
     },
     epoch::{
         grant::{GrantOutcome, LeaseRead},
         mint::ReservationError,
     },
 };
-use fencedlock_rules::{conditions::malformed_lock, problems, schema};
+use fencedlock_rules::{
+    conditions::{ActivationState, malformed_lock},
+    problems, schema,
+};
 use fencedlock_store::fence;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -82,7 +85,12 @@ async fn reconcile_lock(
                 RequiredRead::FreshReads => {
                     if decision.status.epoch != lock.status.as_ref().and_then(|status| status.epoch) {
                         // Start the fence reads early: minting needs them, and they are the slowest.
-                        facts::fences::start_reads(shard, key, &observed.boundaries);
+                        let reads = facts::fences::start_reads(shard, key, &observed.boundaries);
+                        observed.unreadable_fences = facts::fences::unread(shard, reads);
+                        if let Some(unchanged) = still_awaits_fence(shard, key, &observed) {
+                            decision = unchanged;
+                            break;
+                        }
                     }
                     observed = facts::lock::gather(shard, Arc::clone(&lock), Freshness::LeaseRead).await?;
                 }
@@ -106,6 +114,7 @@ async fn reconcile_lock(
             Ok(ApplyOutcome::AwaitingFence) => return Ok(None),
             Ok(ApplyOutcome::Stored(recorded, deferred_for)) => {
                 shard.measure_grant(&recorded, decision.grant.began.is_some(), started);
+                shard.lock_queue.set_failing(key, is_failing(&recorded, &observed, &decision));
                 if activate(shard, &recorded, &observed, &decision) {
                     lock = recorded;
                     freshness = Freshness::Cached;
@@ -137,6 +146,28 @@ fn decide(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> LockDecisi
     additions.problems = facts::problems::of_lock(shard, key, observed, status);
     additions.holder_name = problems::holder_name(&observed.lock, status).map(str::to_owned);
     decision
+}
+
+/// The decision, if the lock's status already says which fence its holder waits for. It changes no epoch and no
+/// grant, so it needs no uncached read, and a lock at a dead store causes no request.
+fn still_awaits_fence(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -> Option<LockDecision> {
+    let before = observed.lock.status.as_ref().filter(|status| status.grant.is_none())?;
+    let decision = decide(shard, key, observed);
+    let [reported, next] =
+        [before, &decision.status].map(|status| find(&status.conditions, on_lock::EPOCH_ACTIVE));
+    let is_unchanged = reported == next && before.owner == decision.status.owner;
+    (decision.needs.is_none() && is_unchanged).then_some(decision)
+}
+
+/// Whether the stored status has no good verdict, and the lock's owner waits for a store that fails.
+fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDecision) -> bool {
+    let verdict = recorded.status.as_ref().and_then(|status| status.verdict);
+    let has_failed = |state: &ActivationState| {
+        matches!(state, ActivationState::Failed(_) | ActivationState::Misconfigured(_))
+    };
+    verdict < Some(Verdict::RiskAccepted)
+        && (matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. })
+            || observed.activations.values().any(has_failed))
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
@@ -211,9 +242,11 @@ async fn apply(
         }
         return Ok(ApplyOutcome::Stored(Arc::clone(&observed.lock), Some(wait)));
     }
-    let written =
-        status::record_lock(&shard.client, &observed.lock, decision.status.clone(), additions.clone())
-            .await?;
+    let written = shard
+        .writers
+        .statuses
+        .record_lock(&observed.lock, decision.status.clone(), additions.clone())
+        .await?;
     let recorded = Arc::new(written.object.clone());
     shard.caches.locks.store_own_write(written);
     shard.caches.locks.derived(key, |derived| derived.written_display = Some(display));

@@ -13,13 +13,24 @@ use std::{
     time::Duration,
 };
 
-use backon::{BackoffBuilder, ExponentialBuilder};
 use fencedlock_core::api::Problem;
 use fencedlock_rules::SetupFault;
 use fencedlock_store::StoreError;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
+
+use super::outages::{Outages, StoreId, Waiter, backoff_after};
+use crate::objects::fingerprint::fingerprint;
+
+/// Why a job's object has to be reconciled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum JobEvent {
+    Succeeded,
+    Failed,
+    /// The job has waited for its store, and is retried when it is next requested.
+    Resumed,
+}
 
 /// The state of a background job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +60,8 @@ pub(crate) struct JobFailure {
     pub(crate) cause: String,
     /// Whether the job only waits for another client to finish. If so, the backoff does not grow.
     pub(crate) is_transient: bool,
+    /// Whether the store cannot be reached or logged in to, so that the jobs of its other boundaries fail too.
+    pub(crate) is_outage: bool,
     /// Whether the failure is evidence against the boundary's last proof.
     pub(crate) voids_proof: bool,
     /// The condition reason, if the backend held an activation back.
@@ -65,6 +78,7 @@ impl JobFailure {
         Self {
             cause,
             is_transient: true,
+            is_outage: false,
             voids_proof: false,
             reason: None,
             fault: None,
@@ -78,6 +92,7 @@ impl From<String> for JobFailure {
         Self {
             cause,
             is_transient: false,
+            is_outage: false,
             voids_proof: false,
             reason: None,
             fault: None,
@@ -88,7 +103,10 @@ impl From<String> for JobFailure {
 
 impl From<StoreError> for JobFailure {
     fn from(error: StoreError) -> Self {
-        Self { fault: error.fault(), ..error.to_string().into() }
+        let fault = error.fault();
+        let is_outage =
+            fault.map_or(!matches!(error, StoreError::Refused(_)), |fault| !fault.follows_login());
+        Self { fault, is_outage, ..error.to_string().into() }
     }
 }
 
@@ -117,7 +135,7 @@ struct Job<T, R> {
     id: T,
     /// Distinguishes this run from earlier ones that were forgotten while still running.
     serial: u64,
-    attempts: usize,
+    attempts: u32,
     /// Whether the job is abandoned, and is removed when it ends.
     is_abandoned: bool,
     state: JobState<R>,
@@ -144,6 +162,33 @@ impl<T, R: Clone> Job<T, R> {
         }
     }
 
+    /// Records the result of an attempt.
+    fn end(&mut self, result: Result<R, JobFailure>, awaits_store: bool) {
+        self.state = match result {
+            Ok(result) => JobState::Done(result),
+            Err(cause) => {
+                if cause.is_transient {
+                    // A long wait must not lengthen the backoff of an error that follows it.
+                    self.attempts = 0;
+                }
+                let wait =
+                    if awaits_store { MAX_OUTAGE_WAIT } else { backoff_after(self.attempts, MAX_BACKOFF) };
+                JobState::Failed { cause, retry_at: Instant::now() + wait }
+            }
+        };
+    }
+
+    /// Ends the wait for the store. Returns false if another attempt has started since the one with this serial.
+    const fn resume(&mut self, serial: u64, at: Instant) -> bool {
+        match &mut self.state {
+            JobState::Failed { retry_at, .. } if self.serial == serial => {
+                *retry_at = at;
+                true
+            }
+            _ => false,
+        }
+    }
+
     fn is_due(&self) -> bool {
         matches!(self.state, JobState::Failed { retry_at, .. } if retry_at <= Instant::now())
     }
@@ -151,12 +196,12 @@ impl<T, R: Clone> Job<T, R> {
 
 /// Jobs that run in the background, at most one per key. A job is for one ID (a grant, a declaration);
 /// another ID replaces it. Dropping this cancels the running jobs, so none outlives its operator.
-#[derive(Debug)]
 pub(crate) struct BackgroundJobs<K, T, R> {
     all: Arc<Mutex<HashMap<K, Job<T, R>>>>,
     /// Notified whenever a job ends.
     ends: watch::Sender<()>,
     serials: AtomicU64,
+    outages: Arc<Outages>,
     dropped: CancellationToken,
 }
 
@@ -168,7 +213,19 @@ impl<K, T, R> Drop for BackgroundJobs<K, T, R> {
 
 impl<K, T, R> Default for BackgroundJobs<K, T, R> {
     fn default() -> Self {
+        Self::new(MAX_BACKOFF)
+    }
+}
+
+impl<K, T, R> BackgroundJobs<K, T, R> {
+    /// Creates the jobs that takeovers wait for. They soon notice that a store is back.
+    pub(crate) fn for_takeovers() -> Self {
+        Self::new(MAX_TAKEOVER_BACKOFF)
+    }
+
+    fn new(max_outage_backoff: Duration) -> Self {
         Self {
+            outages: Arc::new(Outages::new(max_outage_backoff)),
             all: Arc::default(),
             ends: watch::Sender::new(()),
             serials: AtomicU64::new(0),
@@ -177,10 +234,12 @@ impl<K, T, R> Default for BackgroundJobs<K, T, R> {
     }
 }
 
-/// The initial backoff after a failure. It doubles up to [`MAX_BACKOFF`].
-const MIN_BACKOFF: Duration = Duration::from_millis(500);
 /// The maximum backoff.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// The maximum backoff of a store at which a takeover waits.
+const MAX_TAKEOVER_BACKOFF: Duration = Duration::from_secs(4);
+/// The time after which a job that waits for its store is retried even if it was not resumed.
+const MAX_OUTAGE_WAIT: Duration = Duration::from_mins(10);
 
 impl<K, T, R> BackgroundJobs<K, T, R>
 where
@@ -189,13 +248,15 @@ where
     R: Clone + Send + 'static,
 {
     /// Returns the state of the job for this ID. Starts the job if it is new, or if it failed and its
-    /// backoff has elapsed. `wake` is called when that attempt ends.
+    /// backoff has elapsed. A first attempt never waits for the backoff of `store`. `wake` is called when the attempt
+    /// ends, and when a job that has waited for its store is resumed.
     pub(crate) fn get_or_start<F>(
         &self,
         key: &K,
         id: &T,
+        store: Option<StoreId>,
         work: impl FnOnce() -> F,
-        wake: impl FnOnce() + Send + 'static,
+        wake: impl Fn(JobEvent) + Send + 'static,
     ) -> JobProgress<R>
     where
         F: Future<Output = Result<R, JobFailure>> + Send + 'static,
@@ -210,14 +271,17 @@ where
         let job = Job {
             id: id.clone(),
             serial,
-            attempts: attempts + 1,
+            attempts: attempts.saturating_add(1),
             is_abandoned: false,
             state: JobState::Running(last_failure),
         };
         let progress = job.progress();
         jobs.insert(key.clone(), job);
         drop(jobs);
-        let all = Arc::clone(&self.all);
+        if let Some(store) = store {
+            self.outages.tried(store);
+        }
+        let (all, outages) = (Arc::clone(&self.all), Arc::clone(&self.outages));
         let ends = self.ends.clone();
         let key = key.clone();
         let work = tokio::spawn(self.dropped.clone().run_until_cancelled_owned(work()));
@@ -226,25 +290,36 @@ where
             let result =
                 work.await.unwrap_or_else(|error| Some(Err(format!("a bug in fencedlock: {error}").into())));
             let Some(result) = result else { return };
+            let failure = result.as_ref().err();
+            let event = if failure.is_some() { JobEvent::Failed } else { JobEvent::Succeeded };
+            // A transient failure may only have waited in a queue.
+            let has_answered = failure.is_none_or(|failure| !failure.is_outage && !failure.is_transient);
+            let outage = store.zip(failure.filter(|failure| failure.is_outage).map(|failure| failure.fault));
             let mut jobs = all.lock();
+            let mut attempts = None;
             if jobs.get(&key).is_some_and(|job| job.serial == serial && job.is_abandoned) {
                 jobs.remove(&key);
             } else if let Some(job) = jobs.get_mut(&key).filter(|job| job.serial == serial) {
-                job.state = match result {
-                    Ok(result) => JobState::Done(result),
-                    Err(cause) => {
-                        if cause.is_transient {
-                            // A long wait must not lengthen the backoff of an error that follows it.
-                            job.attempts = 0;
-                        }
-                        let wait = backoff_after(job.attempts);
-                        JobState::Failed { cause, retry_at: Instant::now() + wait }
-                    }
-                };
+                job.end(result, outage.is_some());
+                attempts = Some(job.attempts);
             }
             drop(jobs);
+            if let Some(store) = store.filter(|_| has_answered) {
+                outages.end(store);
+            }
             ends.send_replace(());
-            wake();
+            wake(event);
+            if let Some(((store, fault), attempts)) = outage.zip(attempts) {
+                // Its own backoff still applies, because the store may keep answering the jobs of other boundaries.
+                let retry_at = Instant::now() + backoff_after(attempts, outages.max_backoff);
+                let object = fingerprint(&key);
+                let resume = move || {
+                    if all.lock().get_mut(&key).is_some_and(|job| job.resume(serial, retry_at)) {
+                        wake(JobEvent::Resumed);
+                    }
+                };
+                outages.wait(store, fault, attempts, Waiter { object, resume: Box::new(resume) });
+            }
         });
         progress
     }
@@ -289,14 +364,18 @@ where
     }
 }
 
-fn backoff_after(attempts: usize) -> Duration {
-    let backoff = ExponentialBuilder::new().with_min_delay(MIN_BACKOFF).with_max_delay(MAX_BACKOFF);
-    backoff.with_max_times(attempts.min(16)).build().last().unwrap_or(MIN_BACKOFF)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::AtomicBool;
+
+    use serde_json::json;
+    use tokio::{
+        sync::{mpsc, oneshot},
+        time::sleep,
+    };
+
     use super::*;
+    use crate::state::outages::MIN_BACKOFF;
 
     #[tokio::test(start_paused = true)]
     async fn dropping_the_jobs_cancels_a_running_one() {
@@ -306,22 +385,21 @@ mod tests {
             tokio::time::sleep(Duration::from_secs(1)).await;
             sender.send(()).map_err(|()| String::new().into())
         };
-        jobs.get_or_start(&1, &1, work, || {});
+        jobs.get_or_start(&1, &1, None, work, |_| ());
         drop(jobs);
         assert!(receiver.await.is_err(), "the job ran to its end");
     }
-    use tokio::sync::oneshot;
 
     #[tokio::test]
     async fn a_job_is_started_once_per_id_and_wakes_its_lock() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
-        let (woken, wait) = oneshot::channel();
-        let outcome = jobs.get_or_start(&1, &1, || async { Ok(7) }, move || woken.send(()).unwrap());
+        let (woken, mut wait) = mpsc::unbounded_channel();
+        let outcome = jobs.get_or_start(&1, &1, None, || async { Ok(7) }, move |_| woken.send(()).unwrap());
         assert_eq!(outcome, JobProgress::Running);
-        wait.await.unwrap();
-        assert_eq!(jobs.get_or_start(&1, &1, || async { Ok(8) }, || ()), JobProgress::Done(7));
+        wait.recv().await.unwrap();
+        assert_eq!(jobs.get_or_start(&1, &1, None, || async { Ok(8) }, |_| ()), JobProgress::Done(7));
         assert_eq!(
-            jobs.get_or_start(&1, &2, || async { Ok(9) }, || ()),
+            jobs.get_or_start(&1, &2, None, || async { Ok(9) }, |_| ()),
             JobProgress::Running,
             "another ID starts another job"
         );
@@ -331,7 +409,7 @@ mod tests {
     async fn until_ended_returns_on_completion_or_timeout() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (end, ends) = oneshot::channel();
-        jobs.get_or_start(&1, &1, || async { ends.await.map_err(|e| e.to_string().into()) }, || ());
+        jobs.get_or_start(&1, &1, None, || async { ends.await.map_err(|e| e.to_string().into()) }, |_| ());
         jobs.wait_until_idle(&[1], Duration::from_millis(1)).await;
         assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
         end.send(7).unwrap();
@@ -343,17 +421,18 @@ mod tests {
     async fn forgotten_job_does_not_set_the_result_of_its_successor() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (end, ends) = oneshot::channel();
-        let (woken, wait) = oneshot::channel();
+        let (woken, mut wait) = mpsc::unbounded_channel();
         jobs.get_or_start(
             &1,
             &1,
+            None,
             || async { ends.await.map_err(|e| e.to_string().into()) },
-            move || woken.send(()).unwrap(),
+            move |_| woken.send(()).unwrap(),
         );
         jobs.forget(&1);
-        jobs.get_or_start(&1, &1, std::future::pending::<Result<u8, JobFailure>>, || ());
+        jobs.get_or_start(&1, &1, None, std::future::pending::<Result<u8, JobFailure>>, |_| ());
         end.send(7).unwrap();
-        wait.await.unwrap();
+        wait.recv().await.unwrap();
         assert_eq!(jobs.peek(&1, &1), Some(JobProgress::Running));
     }
 
@@ -361,7 +440,7 @@ mod tests {
     async fn abandoned_job_is_reported_as_running_until_it_ends() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
         let (end, ends) = oneshot::channel();
-        jobs.get_or_start(&1, &1, || async { ends.await.map_err(|e| e.to_string().into()) }, || ());
+        jobs.get_or_start(&1, &1, None, || async { ends.await.map_err(|e| e.to_string().into()) }, |_| ());
         jobs.abandon(&1);
         assert!(jobs.is_running(&1));
         end.send(7).unwrap();
@@ -372,7 +451,7 @@ mod tests {
     #[tokio::test]
     async fn job_panic_is_reported_as_a_failure() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
-        jobs.get_or_start(&1, &1, || async { panic!("on purpose") }, || ());
+        jobs.get_or_start(&1, &1, None, || async { panic!("on purpose") }, |_| ());
         jobs.wait_until_idle(&[1], Duration::from_mins(1)).await;
         let outcome = jobs.peek(&1, &1);
         assert!(
@@ -384,22 +463,121 @@ mod tests {
     #[tokio::test]
     async fn failure_is_cached_during_exponential_backoff() {
         let jobs: BackgroundJobs<u8, u8, u8> = BackgroundJobs::default();
-        let (woken, wait) = oneshot::channel();
+        let (woken, mut wait) = mpsc::unbounded_channel();
         jobs.get_or_start(
             &1,
             &1,
+            None,
             || async { Err("down".to_owned().into()) },
-            move || woken.send(()).unwrap(),
+            move |_| woken.send(()).unwrap(),
         );
-        wait.await.unwrap();
-        let outcome = jobs.get_or_start(&1, &1, || async { Ok(7) }, || ());
+        wait.recv().await.unwrap();
+        let outcome = jobs.get_or_start(&1, &1, None, || async { Ok(7) }, |_| ());
         assert!(
             matches!(&outcome, JobProgress::Failed(failure, wait) if failure.cause == "down" && *wait <= MIN_BACKOFF),
             "{outcome:?}"
         );
         assert_eq!(
-            [backoff_after(1), backoff_after(2), backoff_after(50)],
+            [1, 2, 50].map(|failures| backoff_after(failures, MAX_BACKOFF)),
             [MIN_BACKOFF, MIN_BACKOFF * 2, MAX_BACKOFF]
         );
+    }
+
+    /// Locks that request their job whenever they are woken, as their reconciles do.
+    struct Locks {
+        jobs: BackgroundJobs<u32, (), ()>,
+        /// The store's error, or `None` if it works.
+        error: Mutex<Option<StoreError>>,
+        attempts: AtomicU64,
+        /// Whether only lock 0 still needs its result.
+        have_given_up: AtomicBool,
+    }
+
+    impl Locks {
+        /// Starts `count` jobs in the namespace "red", in descending order.
+        fn failing(count: u32, error: StoreError) -> Arc<Self> {
+            let (jobs, error) = (BackgroundJobs::for_takeovers(), Mutex::new(Some(error)));
+            let locks = Arc::new(Self { jobs, error, attempts: 0.into(), have_given_up: false.into() });
+            (0..count).rev().for_each(|lock| locks.request(lock, "red"));
+            locks
+        }
+
+        fn request(self: &Arc<Self>, lock: u32, namespace: &'static str) {
+            if lock > 0 && self.have_given_up.load(Ordering::Relaxed) {
+                return;
+            }
+            let connection = json!({"secretKeyRef": {"name": "db", "key": "url"}});
+            let spec =
+                json!({"lockRef": {"name": "a"}, "type": "Postgres", "postgres": {"connection": connection}});
+            let boundary =
+                serde_json::from_value(json!({"metadata": {"namespace": namespace}, "spec": spec}));
+            let work = || {
+                self.attempts.fetch_add(1, Ordering::Relaxed);
+                std::future::ready(self.error.lock().clone().map_or(Ok(()), |error| Err(error.into())))
+            };
+            let locks = Arc::clone(self);
+            let wake = move |_| locks.request(lock, namespace);
+            let progress = self.jobs.get_or_start(&lock, &(), StoreId::of(&boundary.unwrap()), work, wake);
+            if let JobProgress::Failed(_, wait) = progress
+                && wait <= MAX_TAKEOVER_BACKOFF
+            {
+                let locks = Arc::clone(self);
+                tokio::spawn(async move {
+                    sleep(wait).await;
+                    locks.request(lock, namespace);
+                });
+            }
+        }
+
+        fn is_done(&self, lock: u32) -> bool {
+            self.jobs.peek(&lock, &()) == Some(JobProgress::Done(()))
+        }
+    }
+
+    const MINUTE: Duration = Duration::from_mins(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn many_jobs_at_a_dead_store_are_retried_like_one_and_all_resume_when_it_is_back() {
+        for count in [1, 500] {
+            let locks = Locks::failing(count, StoreError::unreachable("refused"));
+            sleep(MINUTE).await;
+            let retries = locks.attempts.load(Ordering::Relaxed) - u64::from(count);
+            assert!((10..20).contains(&retries), "{retries} retries of {count} jobs");
+            *locks.error.lock() = None;
+            sleep(MAX_TAKEOVER_BACKOFF + MIN_BACKOFF * 2).await;
+            assert!((0..count).all(|lock| locks.is_done(lock)), "{count} jobs");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_first_attempt_does_not_wait_and_its_success_resumes_only_its_own_namespace() {
+        let locks = Locks::failing(50, StoreError::setup(SetupFault::LoginFailed, "wrong password"));
+        sleep(MIN_BACKOFF * 5 / 4).await;
+        *locks.error.lock() = None;
+        for (lock, namespace, is_resumed) in [(100, "blue", false), (101, "red", true)] {
+            locks.request(lock, namespace);
+            sleep(Duration::from_millis(1)).await;
+            assert_eq!((locks.is_done(lock), locks.is_done(0)), (true, is_resumed), "{namespace}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn jobs_that_are_no_longer_needed_do_not_hold_up_one_that_is() {
+        let locks = Locks::failing(500, StoreError::TimedOut(MINUTE));
+        sleep(MINUTE).await;
+        locks.have_given_up.store(true, Ordering::Relaxed);
+        *locks.error.lock() = None;
+        sleep(Duration::from_secs(10)).await;
+        assert!(locks.is_done(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn all_jobs_learn_of_a_new_cause() {
+        let locks = Locks::failing(50, StoreError::TimedOut(MINUTE));
+        sleep(MINUTE).await;
+        *locks.error.lock() = Some(StoreError::setup(SetupFault::LoginFailed, "wrong password"));
+        sleep(MAX_TAKEOVER_BACKOFF * 3).await;
+        let is_current = |lock| matches!(locks.jobs.peek(&lock, &()), Some(JobProgress::Failed(f, _)) if f.fault.is_some());
+        assert!((0..50).all(is_current));
     }
 }

@@ -13,7 +13,9 @@ use fencedlock_rules::{
     finding::{Finding, Reason},
     recorded_findings,
 };
-use fencedlock_store::{PermissionReader, StoreError, limiter::ConnectionLimiter, proof::default_limit};
+use fencedlock_store::{
+    PermissionReader, StoreError, limiter::ConnectionLimiter, proof::default_limit, weak_map::WeakMap,
+};
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
@@ -56,6 +58,8 @@ pub(crate) struct CoverageChecks {
     records: PeriodicJob<CoverageRecord, SharedPermissions>,
     limiter: Arc<ConnectionLimiter>,
     targets: Arc<Interner<Writable>>,
+    /// Only one read of each namespace waits at the limiter, so that namespaces take turns.
+    namespaces: WeakMap<Option<String>, tokio::sync::Mutex<()>>,
     pub(crate) guards: Arc<GuardIndex>,
 }
 
@@ -154,6 +158,7 @@ impl CoverageChecks {
             records: PeriodicJob::default(),
             limiter: Arc::new(ConnectionLimiter::new(MAX_CONCURRENT, PERMIT_TIME, Semaphore::MAX_PERMITS)),
             targets: Arc::default(),
+            namespaces: WeakMap::default(),
             guards,
         }
     }
@@ -227,14 +232,16 @@ impl CoverageChecks {
             let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
             let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
             let (limiter, targets) = (Arc::clone(&self.limiter), Arc::clone(&self.targets));
+            let namespace = self.namespaces.get_or_default(boundary.metadata.namespace.clone());
             let work = async move {
+                let first = namespace.lock().await;
                 let _turn = limiter.enter(async {}).await;
+                drop(first);
                 let result = tokio::time::timeout(PERMIT_TIME + timeout, read).await;
                 let result = result.unwrap_or(Err(StoreError::TimedOut(timeout)));
                 Ok(share(result?, &targets))
             };
-            let (queue, key) = (queue.clone(), key_of(boundary));
-            run.start(work, move || queue.push(&key));
+            run.start(work, queue);
         });
         None
     }

@@ -14,7 +14,7 @@ use super::{
     periodic::PeriodicJob,
     schedule::interval,
 };
-use crate::{objects::key::ObjectKey, settings::POLL_INTERVAL};
+use crate::{objects::key::ObjectKey, queue::Queue, settings::POLL_INTERVAL};
 
 /// The minimum delay before a ledger is read again for an operation that is about to become overdue.
 const MIN_READ_DELAY: Duration = Duration::from_secs(5);
@@ -95,12 +95,12 @@ impl Ledgers {
         boundary: &WriteBoundary,
         count: Option<BoxFuture<'static, Result<Counts, StoreError>>>,
         timeout: Duration,
-        wake: impl FnOnce() + Send + 'static,
+        queue: &Queue,
     ) {
         let work = async move {
             let count = count.ok_or_else(|| "this version cannot read ledgers".to_owned())?;
             with_timeout(timeout, count).await
         };
-        self.0.resume(boundary, |_, run| run.start(work, wake));
+        self.0.resume(boundary, |_, run| run.start(work, queue));
     }
 }

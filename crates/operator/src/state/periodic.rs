@@ -6,8 +6,14 @@ use std::collections::HashMap;
 use fencedlock_core::api::WriteBoundary;
 use parking_lot::Mutex;
 
-use super::background::{BackgroundJobs, JobFailure, JobProgress};
-use crate::objects::key::{ObjectKey, SpecVersion, key_of, spec_version};
+use super::{
+    background::{BackgroundJobs, JobEvent, JobFailure, JobProgress},
+    outages::StoreId,
+};
+use crate::{
+    objects::key::{ObjectKey, SpecVersion, key_of, spec_version},
+    queue::Queue,
+};
 
 /// The spec that a state belongs to, or `None` if it is outdated, and the sequence number of its run.
 type RunId = (Option<SpecVersion>, u64);
@@ -39,7 +45,7 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
         let (previous_id, previous) = is_outdated.then(|| states.remove(&key)).flatten().unzip();
         let round = previous_id.map_or(0, |(_, round)| round + 1);
         let (id, state) = states.entry(key.clone()).or_insert_with(|| ((version, round), create(previous)));
-        step(state, &mut Run { key, id, jobs: &self.jobs })
+        step(state, &mut Run { boundary, key, id, jobs: &self.jobs })
     }
 
     /// Like [`Self::drive`], but does nothing if the state was dropped or outdated since.
@@ -50,7 +56,7 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
     ) -> Option<T> {
         let (key, mut states) = (key_of(boundary), self.states.lock());
         let (id, state) = states.get_mut(&key).filter(|(id, _)| id.0 == Some(spec_version(boundary)))?;
-        Some(step(state, &mut Run { key, id, jobs: &self.jobs }))
+        Some(step(state, &mut Run { boundary, key, id, jobs: &self.jobs }))
     }
 
     /// Reads the state, if it belongs to the boundary's current spec.
@@ -101,6 +107,7 @@ impl<S, R: Clone + Send + 'static> PeriodicJob<S, R> {
 
 /// The current run of one boundary's job, including its retries.
 pub(super) struct Run<'a, R> {
+    boundary: &'a WriteBoundary,
     key: ObjectKey,
     id: &'a mut RunId,
     jobs: &'a BackgroundJobs<ObjectKey, RunId, R>,
@@ -127,12 +134,15 @@ impl<R: Clone + Send + 'static> Run<'_, R> {
         self.id.1 += 1;
     }
 
-    /// Starts the run, or retries it if its backoff has elapsed. Calls `wake` when it ends.
+    /// Starts the run, or retries it if its backoff has elapsed. Its end requeues the boundary in `queue`.
     pub(super) fn start(
         &self,
         work: impl Future<Output = Result<R, JobFailure>> + Send + 'static,
-        wake: impl FnOnce() + Send + 'static,
+        queue: &Queue,
     ) {
-        self.jobs.get_or_start(&self.key, self.id, || work, wake);
+        let (queue, key) = (queue.clone(), self.key.clone());
+        let wake =
+            move |event| if event == JobEvent::Resumed { queue.push_first(&key) } else { queue.push(&key) };
+        self.jobs.get_or_start(&self.key, self.id, StoreId::of(self.boundary), || work, wake);
     }
 }

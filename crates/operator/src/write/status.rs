@@ -5,59 +5,89 @@ use fencedlock_core::api::{
     BoundaryAdditions, Extended, FencedLock, FencedLockStatus, LockAdditions, WriteBoundary,
     WriteBoundaryStatus,
 };
+use fencedlock_store::weak_map::WeakMap;
 use kube::{
     Api, Client, Resource, ResourceExt,
-    api::{DynamicObject, PostParams},
+    api::{DynamicObject, ObjectMeta, PostParams},
     core::{ApiResource, NamespaceResourceScope},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     error::{ApiRequest, Error},
-    objects::key::ObjectKey,
+    objects::{key::ObjectKey, trim::is_trimmed},
 };
 
-async fn put<K>(client: &Client, resource: &'static str, object: &K) -> Result<K, Error>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Serialize
-        + DeserializeOwned
-        + Clone
-        + std::fmt::Debug,
-{
-    let namespace = object.namespace().unwrap_or_default();
-    let name = object.name_any();
-    let api = Api::<K>::namespaced(client.clone(), &namespace);
-    let request = ApiRequest { verb: "update", resource, namespace: &namespace, name: &name };
-    api.replace_status(&name, &PostParams::default(), object).await.map_err(|error| request.classify(&error))
+/// Writes the statuses of locks and boundaries.
+pub(crate) struct StatusWriter {
+    client: Client,
+    trimming_client: Client,
+    /// Held while an object's whole metadata is in memory, by namespace.
+    large_writes: WeakMap<String, tokio::sync::Mutex<()>>,
 }
 
-/// Replaces the status of this version of a lock. Returns the updated lock.
-///
-/// # Errors
-/// [`Error::Conflict`] if the lock has changed since it was read.
-pub(crate) async fn record_lock(
-    client: &Client,
-    lock: &FencedLock,
-    status: FencedLockStatus,
-    additions: LockAdditions,
-) -> Result<Extended<FencedLock>, Error> {
-    let object = FencedLock { status: Some(status), ..lock.clone() };
-    put(client, "fencedlocks.fencedlock.dev/status", &Extended::new(object, additions)).await
-}
+impl StatusWriter {
+    pub(crate) fn new(client: Client, trimming_client: Client) -> Self {
+        Self { client, trimming_client, large_writes: WeakMap::default() }
+    }
 
-/// Replaces the status of this version of a boundary. Returns the updated boundary.
-///
-/// # Errors
-/// [`Error::Conflict`] if the boundary has changed since it was read.
-pub(crate) async fn record_boundary(
-    client: &Client,
-    boundary: &WriteBoundary,
-    status: WriteBoundaryStatus,
-    additions: BoundaryAdditions,
-) -> Result<Extended<WriteBoundary>, Error> {
-    let object = WriteBoundary { status: Some(status), ..boundary.clone() };
-    put(client, "writeboundaries.fencedlock.dev/status", &Extended::new(object, additions)).await
+    async fn put<K>(&self, resource: &'static str, mut object: K) -> Result<K, Error>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+            + Serialize
+            + DeserializeOwned
+            + Clone
+            + std::fmt::Debug,
+    {
+        let namespace = object.namespace().unwrap_or_default();
+        let name = object.name_any();
+        let request = ApiRequest { verb: "update", resource, namespace: &namespace, name: &name };
+        let _alone = if is_trimmed(object.meta()) {
+            let alone = self.large_writes.get_or_default(namespace.clone()).lock_owned().await;
+            let read = ApiRequest { verb: "get", resource: resource.trim_end_matches("/status"), ..request };
+            let whole = Api::<K>::namespaced(self.client.clone(), &namespace).get_metadata(&name).await;
+            let whole = whole.map_err(|error| read.classify(&error))?.metadata;
+            if whole.resource_version != object.meta().resource_version {
+                return Err(Error::Conflict(format!("{resource} {namespace}/{name}")));
+            }
+            *object.meta_mut() = ObjectMeta { managed_fields: None, ..whole };
+            Some(alone)
+        } else {
+            None
+        };
+        let api = Api::<K>::namespaced(self.trimming_client.clone(), &namespace);
+        api.replace_status(&name, &PostParams::default(), &object)
+            .await
+            .map_err(|error| request.classify(&error))
+    }
+
+    /// Replaces the status of this version of a lock. Returns the updated lock.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the lock has changed since it was read.
+    pub(crate) async fn record_lock(
+        &self,
+        lock: &FencedLock,
+        status: FencedLockStatus,
+        additions: LockAdditions,
+    ) -> Result<Extended<FencedLock>, Error> {
+        let object = FencedLock { status: Some(status), ..lock.clone() };
+        self.put("fencedlocks.fencedlock.dev/status", Extended::new(object, additions)).await
+    }
+
+    /// Replaces the status of this version of a boundary. Returns the updated boundary.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the boundary has changed since it was read.
+    pub(crate) async fn record_boundary(
+        &self,
+        boundary: &WriteBoundary,
+        status: WriteBoundaryStatus,
+        additions: BoundaryAdditions,
+    ) -> Result<Extended<WriteBoundary>, Error> {
+        let object = WriteBoundary { status: Some(status), ..boundary.clone() };
+        self.put("writeboundaries.fencedlock.dev/status", Extended::new(object, additions)).await
+    }
 }
 
 /// Reads a malformed object from the API server as a `DynamicObject`.

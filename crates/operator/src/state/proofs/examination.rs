@@ -9,6 +9,7 @@ use fencedlock_core::{
 use fencedlock_rules::{SetupFault, claims, claims::Claims, finding::Finding};
 use fencedlock_store::{
     Backend, Examination, ExamineError, ExamineRequest, StoreError, Urgency, proof::OtherGuard,
+    weak_map::WeakMap,
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::{sync::Semaphore, time::Instant};
@@ -20,6 +21,8 @@ use crate::state::{background::JobFailure, cleanups::Gate, interner::Interner};
 /// The maximum number of concurrent examinations. It is high because those that wait for an unresponsive
 /// database count too.
 const MAX_CONCURRENT: usize = 512;
+/// The part of that number that one namespace may use.
+const MAX_PER_NAMESPACE: usize = 128;
 /// The time between two examinations while claims are overdue or could not be read.
 const CLAIMS_POLL: Duration = Duration::from_mins(1);
 
@@ -58,21 +61,32 @@ pub(super) struct Examined {
 /// What the examinations of one shard share.
 pub(super) struct Runner {
     permits: Semaphore,
+    shares: WeakMap<Option<String>, Semaphore>,
     other_guards: Interner<OtherGuard>,
 }
 
 impl Default for Runner {
     fn default() -> Self {
-        Self { permits: Semaphore::new(MAX_CONCURRENT), other_guards: Interner::default() }
+        Self {
+            permits: Semaphore::new(MAX_CONCURRENT),
+            shares: WeakMap::default(),
+            other_guards: Interner::default(),
+        }
     }
 }
 
 impl Runner {
+    /// The permits of one namespace.
+    pub(super) fn share_of(&self, namespace: Option<String>) -> Arc<Semaphore> {
+        self.shares.get_or_insert_with(namespace, || Arc::new(Semaphore::new(MAX_PER_NAMESPACE)))
+    }
+
     /// Runs an examination once the backend has capacity and a permit is available. Returns `None` if it did not
     /// start, because `dequeue` was cancelled or its specs changed.
     pub(super) async fn examine(
         self: Arc<Self>,
         ExaminationJob { backend, request, expect_claims_every, timeout, gate, is_current, .. }: ExaminationJob,
+        share: Arc<Semaphore>,
         urgency: Urgency,
         dequeue: CancellationToken,
         date: Timestamp,
@@ -80,6 +94,7 @@ impl Runner {
         let Some(report) = dequeue.run_until_cancelled(backend.examine(&request, urgency)).await else {
             return Ok(None);
         };
+        let _share = share.acquire().await.map_err(|error| error.to_string())?;
         let _permit = self.permits.acquire().await.map_err(|error| error.to_string())?;
         let _shared = gate.read().await;
         // It may install a guard, which must not happen for a boundary or a lock that is gone.

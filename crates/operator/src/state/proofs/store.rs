@@ -37,6 +37,7 @@ use crate::{
         observing::unlisted_writers,
     },
     objects::key::{ObjectKey, key_of},
+    queue::Queue,
     state::{background::JobProgress, periodic::PeriodicJob, schedule::refresh_interval},
 };
 
@@ -149,7 +150,7 @@ impl Proofs {
         boundary: &WriteBoundary,
         PlannedExamination { mut job, planning }: PlannedExamination,
         date: Timestamp,
-        wake: impl FnOnce() + Send + 'static,
+        queue: &Queue,
     ) -> Option<Duration> {
         self.records.resume(boundary, |record, run| {
             match record.apply(|state, now| state.plan(boundary, &planning, now, date)) {
@@ -162,7 +163,8 @@ impl Proofs {
             let (urgency, dequeue, timeout) =
                 (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
-            run.start(Arc::clone(&self.runner).examine(job, urgency, dequeue, date), wake);
+            let share = self.runner.share_of(boundary.metadata.namespace.clone());
+            run.start(Arc::clone(&self.runner).examine(job, share, urgency, dequeue, date), queue);
             timeout
         })
     }
@@ -176,7 +178,7 @@ impl Proofs {
         date: Timestamp,
     ) -> Option<Duration> {
         let (_, planned) = self.collect(boundary, job, date);
-        self.start_due(boundary, planned, date, || ())
+        self.start_due(boundary, planned, date, &Queue::default())
     }
 
     /// Makes an examination due now, because the boundary changed.

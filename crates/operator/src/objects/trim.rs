@@ -1,0 +1,188 @@
+//! Removes the metadata that no decision reads from locks and boundaries, while a response arrives. A page of a
+//! list is thus never in memory with other tools' annotations, which may have 256 KiB in each object.
+//!
+//! # Warning
+//! An object for which [`is_trimmed`] holds must not be sent back as it is. The API server would keep its labels and
+//! annotations, but take them from their field managers, and server-side apply could no longer remove them.
+
+use std::collections::BTreeMap;
+
+use futures::TryStreamExt;
+use http::Request;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::{Client, client::Body};
+use serde_json::value::{RawValue, to_raw_value};
+
+/// The size up to which metadata stays whole, because that saves each status write a request. It has room for what
+/// kubectl, Helm and Argo CD add.
+const MAX_WHOLE_BYTES: usize = 2_048;
+/// The prefix of the annotations that decisions read.
+const OWN_PREFIX: &str = "fencedlock.dev/";
+/// The annotation that marks trimmed metadata. No stored object has it, because the name is invalid.
+const TRIMMED: &str = "(trimmed)";
+const METADATA: &[u8] = b"metadata";
+
+/// Whether more than the managed fields was removed.
+pub(crate) fn is_trimmed(metadata: &ObjectMeta) -> bool {
+    metadata.annotations.as_ref().is_some_and(|annotations| annotations.contains_key(TRIMMED))
+}
+
+/// Wraps a client to trim the objects in all of its responses.
+pub(crate) fn trimming(client: Client) -> Client {
+    let namespace = client.default_namespace().to_owned();
+    let service = tower::service_fn(move |request: Request<Body>| {
+        let client = client.clone();
+        async move {
+            let trim = |body| {
+                let mut trimmer = Trimmer::default();
+                let chunks = axum::body::Body::new(body).into_data_stream();
+                axum::body::Body::from_stream(chunks.map_ok(move |chunk| trimmer.push(&chunk)))
+            };
+            client.send(request).await.map(|response| response.map(trim))
+        }
+    });
+    Client::new(service, namespace)
+}
+
+/// Finds the metadata in a stream of JSON: an object, a list, or watch events.
+#[derive(Default)]
+struct Trimmer {
+    /// The number of open braces.
+    depth: usize,
+    is_in_string: bool,
+    is_escaped: bool,
+    /// The start of the last string, which precedes an opening brace as its key.
+    key: Vec<u8>,
+    /// While inside metadata, the depth outside it and its text from earlier chunks.
+    metadata: Option<(usize, Vec<u8>)>,
+}
+
+impl Trimmer {
+    /// Returns the output for the next chunk. Metadata is held back until it is complete.
+    fn push(&mut self, chunk: &[u8]) -> Vec<u8> {
+        let (mut output, mut copied, mut index) = (Vec::new(), 0, 0);
+        while let Some(byte) = chunk.get(index) {
+            if self.is_in_string {
+                index += self.read_string(&chunk[index..]);
+                continue;
+            }
+            match byte {
+                b'"' => {
+                    self.is_in_string = true;
+                    self.key.clear();
+                }
+                b'{' => {
+                    if self.depth <= 2 && self.metadata.is_none() && self.key == METADATA {
+                        output.extend_from_slice(&chunk[copied..index]);
+                        (copied, self.metadata) = (index, Some((self.depth, Vec::new())));
+                    }
+                    self.depth += 1;
+                    self.key.clear();
+                }
+                b'}' => {
+                    self.depth = self.depth.saturating_sub(1);
+                    self.key.clear();
+                    if let Some((_, mut text)) = self.metadata.take_if(|(outside, _)| *outside == self.depth)
+                    {
+                        text.extend_from_slice(&chunk[copied..=index]);
+                        copied = index + 1;
+                        output.extend(trimmed(&text).unwrap_or(text));
+                    }
+                }
+                _ => {}
+            }
+            index += 1;
+        }
+        self.metadata.as_mut().map_or(&mut output, |(_, text)| text).extend_from_slice(&chunk[copied..]);
+        output
+    }
+
+    /// Reads a string up to its end or its next escape. Returns the number of bytes read.
+    fn read_string(&mut self, text: &[u8]) -> usize {
+        if std::mem::take(&mut self.is_escaped) {
+            return 1;
+        }
+        let end = text.iter().position(|byte| matches!(byte, b'"' | b'\\'));
+        if self.depth <= 2 && self.key.len() <= METADATA.len() {
+            self.key.extend(text[..end.unwrap_or(text.len())].iter().take(METADATA.len() + 1));
+        }
+        let Some(end) = end else { return text.len() };
+        self.is_escaped = text[end] == b'\\';
+        self.is_in_string = self.is_escaped;
+        end + 1
+    }
+}
+
+/// Trims the text of one object's metadata. `None` if it cannot be parsed, which its reader then reports.
+fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
+    type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
+    let annotations;
+    let mut fields: Fields<'_> = serde_json::from_slice(metadata).ok()?;
+    fields.remove("managedFields");
+    if fields.values().map(|value| value.get().len()).sum::<usize>() > MAX_WHOLE_BYTES {
+        fields.retain(|name, _| !["labels", "ownerReferences", "finalizers"].contains(name));
+        let all = fields.get("annotations").map_or("{}", |annotations| annotations.get());
+        let mut own: Fields<'_> = serde_json::from_str(all).ok()?;
+        own.retain(|name, _| name.starts_with(OWN_PREFIX));
+        own.insert(TRIMMED, serde_json::from_str(r#""""#).ok()?);
+        annotations = to_raw_value(&own).ok()?;
+        fields.insert("annotations", &annotations);
+    }
+    serde_json::to_vec(&fields).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use fencedlock_core::api::{DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION};
+    use proptest::prelude::*;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn trim(text: &str, chunk_size: usize) -> String {
+        let mut trimmer = Trimmer::default();
+        String::from_utf8(text.as_bytes().chunks(chunk_size).flat_map(|chunk| trimmer.push(chunk)).collect())
+            .unwrap()
+    }
+
+    /// An object as the API server sends it, and as it is cached.
+    fn object(text: &str, is_large: bool) -> [Value; 2] {
+        let own = json!({DRILL_ANNOTATION: text, FORGET_STANDBY_ANNOTATION: "1", SHUT_OUT_ANNOTATION: "2"});
+        let mut sent = json!({"kind": "metadata", "spec": {"purpose": text, "a": {"metadata": {"managedFields": 1}}},
+            "metadata": {"name": "a", "resourceVersion": "7", "annotations": own}, "status": {}});
+        let mut cached = sent.clone();
+        sent["metadata"]["labels"] = json!({"app": "metadata"});
+        sent["metadata"]["annotations"]["example.com/notes"] =
+            "x".repeat(if is_large { 3_000 } else { 3 }).into();
+        if is_large {
+            cached["metadata"]["annotations"][TRIMMED] = "".into();
+        } else {
+            cached = sent.clone();
+        }
+        sent["metadata"]["managedFields"] =
+            json!([{"manager": text.repeat(100), "fieldsV1": {"f:metadata": {}}}]);
+        [sent, cached]
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+        #[test]
+        fn only_unread_metadata_is_removed(text in r#"(["\\{}é]|"metadata":\{){0,8}"#, chunk_size in 1..200_usize) {
+            let ([large, trimmed], [small, whole]) = (object(&text, true), object(&text, false));
+            let list = |items: [&Value; 2]| json!({"items": items, "metadata": {"continue": text}});
+            let event = |object: &Value| json!({"type": "ADDED", "object": object});
+            let sent = format!("{large}\n{}\n{}\n", list([&large, &small]), event(&large));
+            let lines: Vec<Value> = trim(&sent, chunk_size).lines().map(|line| line.parse().unwrap()).collect();
+            prop_assert_eq!(lines, [trimmed.clone(), list([&trimmed, &whole]), event(&trimmed)]);
+            let metadata = |object: &Value| serde_json::from_value(object["metadata"].clone()).unwrap();
+            prop_assert!(is_trimmed(&metadata(&trimmed)) && !is_trimmed(&metadata(&whole)));
+        }
+    }
+
+    #[test]
+    fn other_text_is_unchanged() {
+        for text in ["404 page not found", "}}{", r#"{"metadata": {"name": }}"#] {
+            assert_eq!(trim(text, 3), text);
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! One backoff for all jobs of a kind at one store (docs/design.md, Sharing the operator).
+//!
+//! The jobs that fail because their store cannot be used wait here, and cost nothing meanwhile. After each backoff,
+//! one of them is resumed. Once the store answers any job, all are.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_rules::SetupFault;
+use parking_lot::Mutex;
+use tokio::{task::JoinSet, time::sleep};
+
+use crate::objects::fingerprint::fingerprint;
+
+/// The backoff after a first failure. It doubles with each further one.
+pub(super) const MIN_BACKOFF: Duration = Duration::from_millis(500);
+/// The time that a resumed job gets to start. It does not if its result is no longer needed.
+const START_TIME: Duration = Duration::from_millis(500);
+
+/// A store, as one namespace reaches it with one credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct StoreId(u64);
+
+impl StoreId {
+    /// The store of a boundary or of its ledger. `None` if that is the API server.
+    pub(crate) fn of(boundary: &WriteBoundary) -> Option<Self> {
+        let spec = &boundary.spec;
+        let url = spec.url_key().or_else(|| Some(&spec.ledger()?.connection.secret_key_ref));
+        (url.is_some() || spec.connection.is_some())
+            .then(|| Self(fingerprint((&boundary.metadata.namespace, spec.type_, url, &spec.connection))))
+    }
+}
+
+/// The backoff after this many consecutive failures.
+pub(super) fn backoff_after(failures: u32, max: Duration) -> Duration {
+    MIN_BACKOFF.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1))).min(max)
+}
+
+/// A job that waits for its store.
+pub(super) struct Waiter {
+    /// Identifies the job's object. A later job of that object replaces this one.
+    pub(super) object: u64,
+    pub(super) resume: Box<dyn FnOnce() + Send>,
+}
+
+struct Outage {
+    /// The mistake in the set-up, or `None` if the store does not answer.
+    fault: Option<SetupFault>,
+    waiting: VecDeque<Waiter>,
+    /// Whether an attempt has started since jobs were last resumed.
+    was_tried: bool,
+    /// Dropping it stops the backoff.
+    _timer: JoinSet<()>,
+}
+
+/// The stores that cannot be used.
+pub(super) struct Outages {
+    pub(super) max_backoff: Duration,
+    all: Mutex<HashMap<StoreId, Outage>>,
+}
+
+impl Outages {
+    pub(super) fn new(max_backoff: Duration) -> Self {
+        Self { max_backoff, all: Mutex::default() }
+    }
+
+    /// Records the start of an attempt.
+    pub(super) fn tried(&self, store: StoreId) {
+        if let Some(outage) = self.all.lock().get_mut(&store) {
+            outage.was_tried = true;
+        }
+    }
+
+    /// Ends the store's outage, and resumes all jobs.
+    pub(super) fn end(&self, store: StoreId) {
+        let outage = self.all.lock().remove(&store);
+        for waiter in outage.into_iter().flat_map(|outage| outage.waiting) {
+            (waiter.resume)();
+        }
+    }
+
+    /// Lets a job wait that has failed this many times.
+    pub(super) fn wait(
+        self: &Arc<Self>,
+        store: StoreId,
+        fault: Option<SetupFault>,
+        failures: u32,
+        waiter: Waiter,
+    ) {
+        // The jobs that wait report a cause that no longer applies.
+        let has_other_cause = self.all.lock().get(&store).is_some_and(|outage| outage.fault != fault);
+        if has_other_cause {
+            self.end(store);
+        }
+        let mut all = self.all.lock();
+        let outage = all.entry(store).or_insert_with(|| {
+            let mut timer = JoinSet::new();
+            timer.spawn(resume_in_turn(Arc::downgrade(self), store, failures, self.max_backoff));
+            Outage { fault, waiting: VecDeque::new(), was_tried: false, _timer: timer }
+        });
+        outage.waiting.retain(|other| other.object != waiter.object);
+        outage.waiting.push_back(waiter);
+    }
+
+    /// Resumes the jobs that have waited longest. If there are none, drops the outage and returns `None`.
+    fn resume(&self, store: StoreId, count: usize) -> Option<()> {
+        let mut all = self.all.lock();
+        let outage = all.get_mut(&store)?;
+        if outage.waiting.is_empty() {
+            all.remove(&store);
+            return None;
+        }
+        outage.was_tried = false;
+        let resumed: Vec<_> = outage.waiting.drain(..count.min(outage.waiting.len())).collect();
+        drop(all);
+        for waiter in resumed {
+            (waiter.resume)();
+        }
+        Some(())
+    }
+}
+
+/// Causes one attempt after each backoff. It does not wait for the end of the last one, which may hang.
+async fn resume_in_turn(outages: Weak<Outages>, store: StoreId, mut failures: u32, max_backoff: Duration) {
+    let mut count = 1_usize;
+    sleep(backoff_after(failures, max_backoff)).await;
+    while outages.upgrade().and_then(|outages| outages.resume(store, count)).is_some() {
+        sleep(START_TIME).await;
+        let was_tried = |outages: Arc<Outages>| outages.all.lock().get(&store).is_some_and(|o| o.was_tried);
+        if outages.upgrade().is_some_and(was_tried) {
+            (count, failures) = (1, failures.saturating_add(1));
+            sleep(backoff_after(failures, max_backoff)).await;
+        } else {
+            // Many jobs that are no longer needed must not delay one that is.
+            count = count.saturating_mul(2);
+        }
+    }
+}
