@@ -22,13 +22,13 @@ help: ## list the commands
 GROUP_code := test-fast test-scripts test-alerts test-gitops lint test-api test-features
 GROUP_databases := test-postgres test-mysql test-redis test-clients test-differential
 GROUP_cluster := test-helm test-cluster
-GROUP_system := test-controllers test-demo test-campaign e2e
+GROUP_system := test-controllers test-demo test-campaign test-benches e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api test-features
 # In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a.
 RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-redis,test-helm \
-  test-mysql+test-clients test-cluster test-campaign e2e+test-demo,test-controllers,test-differential
+  test-mysql+test-clients test-cluster test-campaign+test-benches e2e+test-demo,test-controllers,test-differential
 ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER))))),$(sort $(SUITES)))
   $(error RUN_ORDER must name exactly the suites of the groups)
 endif
@@ -45,6 +45,7 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 test test-group: export SKIP_LONG_TESTS ?= 1
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
+BUILD_PEER := cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 test-all bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 
@@ -291,13 +292,26 @@ advisories: ## check the crates against the RustSec advisory database; needs int
 	hack/lint.sh advisories
 
 .PHONY: bench
-bench: tools ## run all benchmarks, starting with 10,000 locks on a real API server; writes benches/results/latest.json
-	cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w" -o ../../.cache/bench/peer .
-	$(BENCH) locks
-	$(MAKE) bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
+bench: ## run all benchmarks, starting with 10,000 locks on a real API server; writes benches/results/latest.json
+	$(MAKE) bench-locks bench-fleet bench-audit bench-objects bench-controllers bench-postgres bench-mysql bench-redis
+
+.PHONY: test-benches
+test-benches: export FENCEDLOCK_BENCH_TINY := 1
+test-benches: ## run every benchmark once at a tiny size, without optimisation; saves no result
+	@hack/deps.sh $@
+	@hack/build-tools.sh > /dev/null
+	$(BUILD_PEER)
+	$(TEST) --no-fail-fast --bench '*'
+	$(TEST) --bench mysql -- checked
+	$(TEST) --bench mysql -- memory
+
+.PHONY: bench-locks
+bench-locks: tools ## measure the operator with 10,000 locks, or only LOCKS=annotations, scale or peer; writes benches/results/latest.json
+	$(BUILD_PEER)
+	$(BENCH) locks -- $(LOCKS)
 
 .PHONY: bench-fleet
-bench-fleet: tools ## measure 1,000 PostgreSQL and 100 MySQL boundaries, or FLEET=postgres or mysql; writes benches/results/latest.json
+bench-fleet: tools ## measure 1,000 PostgreSQL and 100 MySQL boundaries, or FLEET=postgres, mysql or tenants; writes benches/results/latest.json
 	@hack/deps.sh bench-postgres bench-mysql
 	$(BENCH) fleet -- $(FLEET)
 

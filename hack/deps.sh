@@ -26,16 +26,16 @@ require() {
 }
 
 missing_packages() {
-  local postgres='demo|postgres|cluster|campaign|clients|differential' clients='test-redis|cluster|clients|lint' node='e2e|dist' release='dist|publish'
-  local mariadb='mysql|cluster|clients|differential|campaign-(all|detection)' gem
+  local postgres='demo|postgres|cluster|campaign|clients|differential|benches' clients='test-redis|cluster|clients|lint' node='e2e|dist' release='dist|publish'
+  local mariadb='mysql|cluster|clients|differential|campaign-(all|detection)|benches' gem
   require build-essential . has cc
   require util-linux "$postgres|$node|mysql|redis|helm|controllers|oldest" has setpriv flock
-  require procps "$node|test-(demo|postgres|redis|cluster|controllers)" has pgrep kill
+  require procps "$node|test-(demo|postgres|redis|cluster|controllers|benches)" has pgrep kill
   require openssl "$postgres|$node|mysql|redis" has openssl
   require postgresql "$postgres|e2e" has_postgres
   if has_postgres > /dev/null 2>&1; then require "postgresql-$(postgres_major)-repack" postgres-tools has_repack; fi
   require pgbouncer 'test-postgres|clients' has_pgbouncer
-  require redis-server 'demo|redis|cluster|campaign|clients' has redis-server redis-cli
+  require redis-server 'demo|redis|cluster|campaign|clients|benches' has redis-server redis-cli
   require python3-venv "$clients|$release|test-postgres|campaign|differential|test-api|site" python3 -c 'import ensurepip, venv'
   require mariadb-server-core "$mariadb" has mariadb-install-db
   require mariadb-client-core "$mariadb" has mariadb
@@ -61,8 +61,7 @@ missing_packages() {
   require shellcheck lint has shellcheck
   require prometheus alerts has_promtool
   require libfaketime campaign compgen -G '/usr/lib/*/faketime/libfaketime.so.1'
-  # Only on request: no test needs it.
-  [ ${#targets[@]} = 0 ] || require ripgrep bench-audit has rg
+  require ripgrep 'bench-audit|benches' has rg
   # Only root can create the network namespaces that need these.
   if is_root; then
     require nftables campaign has nft
@@ -73,7 +72,7 @@ missing_packages() {
 # Debian's versions of these are too old.
 missing_toolchains() {
   require Rust . has cargo
-  require Go 'lint|campaign|differential|e2e|dist|publish|test-(redis|clients|helm|gitops|cluster|controllers|oldest)' has_go
+  require Go 'lint|campaign|differential|e2e|dist|publish|test-(redis|clients|helm|gitops|cluster|controllers|oldest|benches)' has_go
 }
 
 install() {

@@ -19,6 +19,7 @@ use fencedlock_lab::bench::{
     memory,
     process::program,
     results::{Goal, Results, quantile},
+    size::sized,
 };
 
 const RUNS: usize = 9;
@@ -26,11 +27,11 @@ const RUNS: usize = 9;
 fn main() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-audit");
     fs::create_dir_all(&folder).unwrap();
-    let small = input(&folder, "10k.yaml", 1_000);
-    let large = input(&folder, "100k.yaml", 10_000);
-    let mut seconds: Vec<f64> = (0..RUNS).map(|_| audit(&small).0.as_secs_f64()).collect();
-    let mut memory: Vec<f64> = (0..3).map(|_| audit(&small).1).collect();
-    let mut large_runs: Vec<(Duration, f64)> = (0..3).map(|_| audit(&large)).collect();
+    let small = input(&folder, "10k.yaml", sized(1_000, 1));
+    let large = input(&folder, "100k.yaml", sized(10_000, 10));
+    let mut seconds: Vec<f64> = (0..sized(RUNS, 1)).map(|_| audit(&small).0.as_secs_f64()).collect();
+    let mut memory: Vec<f64> = (0..sized(3, 1)).map(|_| audit(&small).1).collect();
+    let mut large_runs: Vec<(Duration, f64)> = (0..sized(3, 1)).map(|_| audit(&large)).collect();
     let mut results = Results::default();
     results.add("audit_10k_s", quantile(&mut seconds, 0.5), "s", Goal::AtMost(0.5));
     results.add("audit_10k_rss_mib", quantile(&mut memory, 1.0), "MiB", Goal::None);
@@ -39,7 +40,7 @@ fn main() {
     large_runs.sort_by_key(|run| run.0);
     results.add(
         "audit_100k_over_10k_time",
-        large_runs[1].0.as_secs_f64() / quantile(&mut seconds, 0.5),
+        large_runs[large_runs.len() / 2].0.as_secs_f64() / quantile(&mut seconds, 0.5),
         "ratio",
         Goal::None,
     );

@@ -8,7 +8,10 @@ use std::{
     time::Instant,
 };
 
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use serde_json::Value;
 
 const LINES: usize = 1_000_000;
@@ -28,13 +31,13 @@ pub fn measure(program: &Path, folder: &Path, results: &mut Results) {
 
     let summary = output(&mut audit);
     assert!(summary.contains(&format!("{files} source files")), "not all {files} files were read: {summary}");
-    let rounds: Vec<_> = (0..RUNS).map(|_| (seconds(&mut audit), seconds(&mut ripgrep))).collect();
+    let rounds: Vec<_> = (0..sized(RUNS, 1)).map(|_| (seconds(&mut audit), seconds(&mut ripgrep))).collect();
     let mut times: Vec<_> = rounds.iter().map(|(audit, _)| *audit).collect();
     let mut ratios: Vec<_> = rounds.iter().map(|(audit, ripgrep)| audit / ripgrep).collect();
     results.add("audit_source_1m_lines_s", quantile(&mut times, 0.5), "s", Goal::AtMost(3.0));
     results.add("audit_source_over_ripgrep", quantile(&mut ratios, 0.5), "ratio", Goal::AtMost(3.0));
     results.add("audit_source_1m_lines_rss_mib", crate::audit(&tree).1, "MiB", Goal::AtMost(256.0));
-    let [few, many] = [2_000, 20_000].map(|calls| unclosed_calls(folder, calls));
+    let [few, many] = sized([2_000, 20_000], [2, 20]).map(|calls| unclosed_calls(folder, calls));
     results.add("audit_unclosed_20k_over_2k_time", many / few, "ratio", Goal::AtMost(15.0));
 }
 
@@ -44,7 +47,7 @@ fn unclosed_calls(folder: &Path, calls: usize) -> f64 {
     fs::create_dir_all(&tree).unwrap();
     fs::write(tree.join("a.py"), "redis.lock(KEY,\n".repeat(calls)).unwrap();
     fs::write(tree.join("A.java"), "redisson.getLock(KEY,\n".repeat(calls)).unwrap();
-    let mut times: Vec<_> = (0..3).map(|_| crate::audit(&tree).0.as_secs_f64()).collect();
+    let mut times: Vec<_> = (0..sized(3, 1)).map(|_| crate::audit(&tree).0.as_secs_f64()).collect();
     quantile(&mut times, 0.5)
 }
 
@@ -85,10 +88,10 @@ fn copy_sources(tree: &Path) -> usize {
         crates.map(|package| Path::new(package["manifest_path"].as_str().unwrap()).with_file_name("src"));
     let sources = [("py", vec![python.into()]), ("rs", crates.collect()), ("go", vec![go.into()])];
 
-    let (mut files, mut lines) = (0, 0);
+    let (mut files, mut lines, wanted) = (0, 0, sized(LINES, 6_000));
     for (third, (extension, roots)) in (1..).zip(sources) {
         for file in roots.iter().flat_map(|root: &PathBuf| files_in(root, extension)) {
-            if lines >= LINES * third / 3 {
+            if lines >= wanted * third / 3 {
                 break;
             }
             let text = fs::read(file).unwrap();
@@ -99,7 +102,7 @@ fn copy_sources(tree: &Path) -> usize {
             files += 1;
         }
     }
-    assert!(lines >= LINES, "only {lines} lines");
+    assert!(lines >= wanted, "only {lines} lines");
     files
 }
 

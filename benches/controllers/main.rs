@@ -22,7 +22,10 @@ use fencedlock::{
     operator::{Scope, Settings},
 };
 use fencedlock_lab::{
-    bench::results::{Goal, Results, quantile},
+    bench::{
+        results::{Goal, Results, quantile},
+        size::{is_tiny, sized},
+    },
     lease::acquired_at,
     service_account::{ACCOUNT, Fixture, LOCK, Replica},
 };
@@ -57,7 +60,7 @@ async fn main() {
 fn enrol_accounts(fixture: &Fixture) -> String {
     let namespace = &fixture.lab.namespace;
     let entry = |account: &str, lock: &str| json!({"serviceAccount": format!("{namespace}/{account}"), "lock": format!("{namespace}/{lock}")});
-    let others = (1..ACCOUNTS).map(|n| format!("other-{n:04}")).map(|name| entry(&name, &name));
+    let others = (1..sized(ACCOUNTS, 2)).map(|n| format!("other-{n:04}")).map(|name| entry(&name, &name));
     let writers: Vec<_> = others.chain([entry(ACCOUNT, LOCK)]).collect();
     let values = format!("--set-json=guard.writers={}", json!(writers));
     let template = "--show-only=templates/writers.yaml";
@@ -92,15 +95,16 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
     let lab = &fixture.lab;
     let client = fixture.operator_pod.client.clone();
     let settings = Settings { scope: Scope::Namespaces(vec![lab.namespace.clone()]), ..Settings::default() };
-    let operator =
-        lab.operator_with_settings(client.clone(), settings, Arc::new(BuiltInBackends::new(client)));
+    let backends = BuiltInBackends::new(client.clone());
+    let backends = if is_tiny() { backends.with_drain(Duration::from_secs(3)) } else { backends };
+    let operator = lab.operator_with_settings(client, settings, Arc::new(backends));
     let mut owner = fixture.pod("replica-0").await;
     take_lease(fixture, &owner, 0).await;
     fixture.declare("Enforce", json!({})).await;
     lab.until(LOCK, "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
 
     let mut rollouts = Vec::new();
-    for term in 1..=ROLLOUTS {
+    for term in 1..=sized(ROLLOUTS, 1) {
         let successor = fixture.pod(&format!("replica-{term}")).await;
         let last_write = fixture.renew_before_exit().await;
         take_lease(fixture, &successor, term).await;
@@ -115,7 +119,9 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
     results.add("account_rollout_first_write_max_s", quantile(&mut rollouts, 1.0), "s", Goal::AtMost(2.0));
 
     let successor = fixture.pod("after-stall").await;
-    let stall = time_to_first_write(fixture, &successor, take_lease(fixture, &successor, ROLLOUTS + 1)).await;
+    let stall =
+        time_to_first_write(fixture, &successor, take_lease(fixture, &successor, sized(ROLLOUTS, 1) + 1))
+            .await;
     assert!(!fixture.write(&owner).await, "the stalled leader is still admitted");
     results.add("account_stall_first_write_s", stall, "s", Goal::AtMost(40.0));
     operator.stop().await;
@@ -126,7 +132,7 @@ async fn measure_takeovers(fixture: &Fixture, results: &mut Results) -> Replica 
 /// that a change in the machine's speed affects all alike.
 async fn median_latencies<const N: usize>(fixture: &Fixture, writes: &[(&Replica, String); N]) -> [f64; N] {
     let mut latencies = [const { Vec::new() }; N];
-    for n in 0..WRITES {
+    for n in 0..sized(WRITES, 2) {
         for index in (0..N).map(|position| (n + position) % N) {
             let (client, name) = &writes[index];
             let path = format!("{}/{name}", fixture.config_maps_path());
@@ -167,7 +173,7 @@ async fn measure_latency(fixture: &Fixture, owner: &Replica, policies: &str, res
     let mut baseline = Vec::new();
     let mut owner_added = Vec::new();
     let mut unrelated_added = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         let [owner, owner_skipped, unrelated, unrelated_skipped] = median_latencies(fixture, &writes).await;
         baseline.push(owner_skipped);
         owner_added.push(owner - owner_skipped);

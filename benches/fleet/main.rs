@@ -1,6 +1,7 @@
 //! Benchmarks the operator with 1,000 enforcing PostgreSQL boundaries on one server: their cost at rest, 200
 //! simultaneous takeovers, and takeovers while another server hangs. Then measures the start and
 //! restart with 100 MySQL boundaries. Run by `make bench`; the argument `postgres` or `mysql` selects one part.
+//! The part `tenants` measures grants beside another namespace's hanging locks.
 //!
 //! These variables change the defaults, and a part that runs with any of them saves no results:
 //! `FENCEDLOCK_BENCH_BOUNDARIES`, `FENCEDLOCK_BENCH_DATABASES` (for MySQL, schemas) and `FENCEDLOCK_BENCH_SECONDS` (the
@@ -19,6 +20,7 @@
 mod fleet;
 mod mysql;
 mod server;
+mod tenants;
 
 use std::time::{Duration, Instant};
 
@@ -29,6 +31,7 @@ use fencedlock_lab::{
             Goal::{self, AtMost},
             Results, quantile,
         },
+        size::sized,
     },
     plane::ControlPlane,
 };
@@ -55,10 +58,14 @@ async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let parts: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     assert!(
-        parts.iter().all(|part| part == "postgres" || part == "mysql"),
-        "the parts are postgres and mysql"
+        parts.iter().all(|part| part == "postgres" || part == "mysql" || part == "tenants"),
+        "the parts are postgres, mysql and tenants"
     );
     let is_selected = |part: &str| parts.is_empty() || parts.iter().any(|selected| selected == part);
+    if is_selected("tenants") {
+        let (plane, client) = start_control_plane("bench-tenants").await;
+        tenants::run(&plane, &client).await.write();
+    }
     if is_selected("postgres") {
         postgres().await;
     }
@@ -77,7 +84,7 @@ fn settings(defaults: [usize; 3]) -> [usize; 3] {
     std::array::from_fn(|index| {
         let name = ["BOUNDARIES", "DATABASES", "SECONDS"][index];
         std::env::var(format!("FENCEDLOCK_BENCH_{name}"))
-            .map_or(defaults[index], |value| value.parse().unwrap())
+            .map_or(sized(defaults, [2, 1, 2])[index], |value| value.parse().unwrap())
     })
 }
 
@@ -96,14 +103,14 @@ async fn postgres() {
     let (server, other) = (Server::start("fleet", &[]), Server::start("hung", &[]));
     println!("declaring {count} boundaries in {databases} databases, on port {}", server.port);
     let fleet = Fleet::declare(&client, &server, "team", count, databases).await;
-    let hung = Fleet::declare(&client, &other, "hung", HUNG, 1).await;
+    let hung = Fleet::declare(&client, &other, "hung", sized(HUNG, 1), 1).await;
     let statuses = Statuses::watch(&client);
     let mut results = Results::default();
 
     let processes = ServerProcesses::of(&server);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let (started, server_cpu) = (Instant::now(), processes.cpu());
-    let usage = processes.usage(statuses.until_enforced(count + HUNG)).await;
+    let usage = processes.usage(statuses.until_enforced(count + hung.locks.len())).await;
     results.add("fleet_first_start_s", started.elapsed().as_secs_f64(), "s", AtMost(180.0));
     results.add("fleet_first_start_database_cpu_s", processes.cpu() - server_cpu, "s", Goal::None);
     results.add("fleet_first_start_operator_cpu_s", operator.cpu(), "s", Goal::None);
@@ -113,7 +120,7 @@ async fn postgres() {
 
     let locks: Vec<_> = fleet.locks.iter().step_by((count / SIMULTANEOUS).max(1)).collect();
     let mut takeovers = Vec::new();
-    for round in 0..ROUNDS {
+    for round in 0..sized(ROUNDS, 1) {
         let holder = format!("next-{round}");
         let started = Instant::now();
         join_all(locks.iter().map(|lock| lock.take_over(&statuses, &holder))).await;
@@ -125,7 +132,7 @@ async fn postgres() {
     operator.stop();
 
     let mut floors = Vec::new();
-    for round in 0..ROUNDS {
+    for round in 0..sized(ROUNDS, 1) {
         floors.push(fleet.floor(&locks, &statuses, round).await.as_secs_f64());
     }
     let takeovers = quantile(&mut takeovers, 0.5);

@@ -11,6 +11,7 @@ use fencedlock_lab::{
     bench::{
         process::program,
         results::{Goal::AtMost, Results, quantile},
+        size::sized,
     },
     plane::ControlPlane,
 };
@@ -37,7 +38,8 @@ pub fn measure(plane: &ControlPlane, results: &mut Results) {
     };
     page("");
     results.add("ui_10k_first_page_s", started.elapsed().as_secs_f64(), "s", AtMost(3.0));
-    let mut later: Vec<_> = ["", "?q=lock-0004"].repeat(5).into_iter().map(page).collect();
+    let mut later: Vec<_> =
+        ["", sized("?q=lock-0004", "?q=lock-0000")].repeat(5).into_iter().map(page).collect();
     results.add("ui_10k_later_page_s", quantile(&mut later, 1.0), "s", AtMost(0.3));
     ui.kill().unwrap();
     ui.wait().unwrap();

@@ -1,6 +1,9 @@
 //! Benchmarks checked transactions beside triggers and an unguarded table, for an application with one user.
 
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use fencedlock_test_servers::mysql::{NOT_OWNER, Server, Session, boundary, enter, is_mariadb, prove};
 use futures::future::join_all;
 use serde_json::json;
@@ -69,8 +72,8 @@ impl Guard {
 /// The requests of one client, given its number and its claim.
 type Workload = fn(Guard, usize, &str) -> Vec<String>;
 
-/// Measures all workloads. With `is_brief`, one round only shows that they run, and no result is stored.
-pub async fn run(is_brief: bool) {
+/// Measures all workloads.
+pub async fn run() {
     let server = Server::with_options(&[
         "--innodb-buffer-pool-size=512M",
         "--loose-innodb-log-file-size=1G",
@@ -88,8 +91,7 @@ pub async fn run(is_brief: bool) {
     ];
     let mut results = Results::default();
     for (case, goal, workload) in cases {
-        let [unguarded, triggers, checked] =
-            rates(&server, if is_brief { 1 } else { ROUNDS }, workload).await;
+        let [unguarded, triggers, checked] = rates(&server, sized(ROUNDS, 1), workload).await;
         for (guard, rates, goal) in
             [(Guard::Triggers, triggers, Goal::None), (Guard::Checked, checked, Goal::AtLeast(goal))]
         {
@@ -100,9 +102,7 @@ pub async fn run(is_brief: bool) {
             println!("  rounds: {ratios:.2?}");
         }
     }
-    if !is_brief {
-        results.write();
-    }
+    results.write();
 }
 
 /// The transactions per second of each guard in each round.

@@ -1,7 +1,7 @@
 //! Benchmarks the MySQL guard: durable one-row updates by eight clients and bulk inserts, each relative to an
 //! unguarded table in alternating rounds. Run by `make bench`; `MYSQL_SERVER` selects MySQL instead of MariaDB.
 //! With the argument `memory`, it measures the memory that the guard adds to the server instead. With `checked`, it
-//! compares checked transactions with triggers, and with `brief` too, only for one round.
+//! compares checked transactions with triggers.
 
 #![allow(
     missing_docs,
@@ -18,7 +18,10 @@ mod memory;
 
 use std::time::{Duration, Instant};
 
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use fencedlock_test_servers::mysql::{Server, Session, activate, boundary, claim, prove, shared};
 use futures::future::join_all;
 use serde_json::json;
@@ -37,7 +40,7 @@ async fn main() {
         return memory::run().await;
     }
     if has_argument("checked") {
-        return checked::run(has_argument("brief")).await;
+        return checked::run().await;
     }
     let server = Server::new();
     let rows: Vec<_> = (2..=ROWS).map(|id| format!("({id}, '')")).collect();
@@ -90,7 +93,7 @@ async fn ratio(
         join_all(sessions.iter_mut().map(|session| session.claim_fresh(claim))).await;
     }
     let mut ratios = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         let guarded = rate(&mut sessions, |client| vec![request("t", client)]).await;
         ratios.push(guarded / rate(&mut sessions, |client| vec![request("plain", client)]).await);
     }
@@ -102,7 +105,7 @@ async fn rate(sessions: &mut [Session], requests: impl Fn(usize) -> Vec<String>)
     let started = Instant::now();
     let clients = sessions.iter_mut().enumerate().map(async |(client, session)| {
         let (requests, mut count) = (requests(client), 0);
-        while started.elapsed() < ROUND {
+        while started.elapsed() < sized(ROUND, ROUND / 20) {
             for sql in &requests {
                 session.text(sql).await;
             }

@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use fencedlock_lab::bench::results::{Goal, Results};
+use fencedlock_lab::bench::{
+    results::{Goal, Results},
+    size::sized,
+};
 use fencedlock_store::ExamineRequest;
 use fencedlock_test_servers::{
     BackendExt,
@@ -29,7 +32,7 @@ pub async fn run() {
         let backend = server.backend(&boundary(mode, all));
         activate(&backend, 2).await;
         eventually("the installation", async || backend.report(&ExamineRequest::default()).await).await;
-        assert_eq!(server.triggers(), (3 * (TABLES + 1)).to_string());
+        assert_eq!(server.triggers(), (3 * (sized(TABLES, 2) + 1)).to_string());
         let guarded = resident_after_use(&mut server, epoch).await;
         let kind = if shared_with.is_some() { "shared".to_owned() } else { mode.to_lowercase() };
         let goals = [("read", Goal::AtMost(GOAL_MIB)), ("written", Goal::None)];
@@ -42,7 +45,7 @@ pub async fn run() {
 }
 
 fn each_table(statement: &str) -> String {
-    (0..TABLES).map(|index| statement.replace("TABLE", &format!("app.t{index}"))).collect()
+    (0..sized(TABLES, 2)).map(|index| statement.replace("TABLE", &format!("app.t{index}"))).collect()
 }
 
 /// Restarts the server. Returns its memory after each connection has read every table, and after each has also
@@ -52,7 +55,7 @@ async fn resident_after_use(server: &mut Server, epoch: u64) -> [f64; 2] {
     server.sql("set global innodb_max_dirty_pages_pct = 0; flush engine logs; flush tables");
     server.restart(&[]);
     let mut sessions = Vec::new();
-    for _ in 0..CONNECTIONS {
+    for _ in 0..sized(CONNECTIONS, 2) {
         sessions.push(server.worker(epoch).await);
     }
     let write = "insert into TABLE values (1, 'a'); update TABLE set v = 'b'; delete from TABLE;";

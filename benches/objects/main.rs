@@ -12,7 +12,7 @@
     reason = "benchmark code"
 )]
 
-use std::{process::Command, time::Instant};
+use std::time::Instant;
 
 use fencedlock::{
     api::{GuardMode, KubernetesBoundary},
@@ -20,11 +20,17 @@ use fencedlock::{
     epoch::{Epoch, Holder},
 };
 use fencedlock_lab::{
-    bench::results::{Goal, Results, quantile},
+    bench::{
+        results::{Goal, Results, quantile},
+        size::{is_tiny, sized},
+    },
     plane::ControlPlane,
     requests::Requester,
 };
-use fencedlock_testkit::{eventually, tools::tool};
+use fencedlock_testkit::{
+    eventually,
+    tools::{CHART, helm},
+};
 use kube::{
     Client, Config,
     config::{KubeConfigOptions, Kubeconfig},
@@ -65,8 +71,8 @@ async fn main() {
         "",
     );
     let names = ["guarded", "plain"].map(|name| config_map(name, "one"));
-    let many =
-        (0..1000).map(|n| config_map(&format!("many-{n}"), if n < 100 { "hundred" } else { "thousand" }));
+    let many = (0..sized(1000, 4))
+        .map(|n| config_map(&format!("many-{n}"), if n < sized(100, 2) { "hundred" } else { "thousand" }));
     let items: Vec<Value> = names.into_iter().chain(many).collect();
     plane.kubectl(
         &["create", "-n", NAMESPACE, "-f", "-"],
@@ -89,16 +95,19 @@ async fn main() {
     let mut baseline = Vec::new();
     write(&worker, "plain", &mut baseline).await;
     baseline.clear();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         write(&worker, "plain", &mut baseline).await;
     }
-    plane.kubectl(&["apply", "-f", "-"], &rendered("guard"));
+    let policies = rendered("guard");
+    let has_carry = policies.contains("kind: MutatingAdmissionPolicyBinding");
+    assert!(has_carry || is_tiny(), "this benchmark needs Kubernetes 1.36 or later");
+    plane.kubectl(&["apply", "-f", "-"], &policies);
     let one = backend(&operator, "one", json!({"resource": "configmaps", "names": ["guarded"]}));
     activate(&one, 1, &uid).await;
-    until_in_force(plane).await;
+    until_in_force(plane, has_carry).await;
     let mut guarded = Vec::new();
     let mut plain = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         write(&worker, "guarded", &mut guarded).await;
         write(&worker, "plain", &mut plain).await;
     }
@@ -107,12 +116,16 @@ async fn main() {
         results.add(&format!("k8s_guard_added_{name}_ms"), added, "ms", goal);
     }
     // Isolate the cost of the mutating policy `fencedlock-carry`. The guard refuses writes without it, too.
-    plane.kubectl(&["delete", "mutatingadmissionpolicybinding", "fencedlock-carry"], "");
+    if has_carry {
+        plane.kubectl(&["delete", "mutatingadmissionpolicybinding", "fencedlock-carry"], "");
+    } else {
+        println!("left out: the policy fencedlock-carry, which needs Kubernetes 1.36 or later");
+    }
     let mut without_mutation = Vec::new();
     let mut unguarded = Vec::new();
     write(&worker, "guarded", &mut without_mutation).await;
     without_mutation.clear();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         write(&worker, "guarded", &mut without_mutation).await;
         write(&worker, "plain", &mut unguarded).await;
     }
@@ -152,12 +165,8 @@ async fn main() {
 }
 
 fn rendered(template: &str) -> String {
-    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/fencedlock");
-    let output = Command::new(tool("helm"))
-        .args(["template", "fencedlock", chart, "--namespace", "fencedlock"])
-        .args(["--show-only", &format!("templates/{template}.yaml")])
-        .output()
-        .unwrap();
+    let template = format!("--show-only=templates/{template}.yaml");
+    let output = helm(&["template", "fencedlock", CHART, "--namespace", "fencedlock", &template]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
@@ -190,7 +199,7 @@ async fn activate(backend: &Kubernetes, epoch: u64, uid: &str) {
 /// Runs one round of writes to an object and appends each latency to `took`, in milliseconds.
 async fn write(worker: &Requester, name: &str, latencies: &mut Vec<f64>) {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-    for n in 0..WRITES {
+    for n in 0..sized(WRITES, 2) {
         let began = Instant::now();
         let reply = worker.merge(&path, json!({"data": {"n": format!("{n} {}", latencies.len())}})).await;
         latencies.push(began.elapsed().as_secs_f64() * 1000.0);
@@ -199,13 +208,13 @@ async fn write(worker: &Requester, name: &str, latencies: &mut Vec<f64>) {
 }
 
 /// Waits until the guard refuses a non-owner and the mutating policy restores a label that a write omits.
-async fn until_in_force(plane: &ControlPlane) {
+async fn until_in_force(plane: &ControlPlane, has_carry: bool) {
     let dry_run = |verb: &str, change: &str| {
         plane.try_kubectl(&[verb, "configmap/guarded", "-n", NAMESPACE, "--dry-run=server", change], "")
     };
     eventually("the guard", async || !dry_run("annotate", "a=b").0).await;
     eventually("the mutating policy", async || {
-        !dry_run("label", "fencedlock.dev/boundary-").1.contains("error")
+        !has_carry || !dry_run("label", "fencedlock.dev/boundary-").1.contains("error")
     })
     .await;
 }

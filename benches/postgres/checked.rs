@@ -68,8 +68,8 @@ impl Guard {
 /// The pgbench script for a guard.
 type Workload = fn(Guard) -> String;
 
-/// Measures all workloads on a dedicated server. With `is_brief`, one round only shows that they run.
-pub async fn measure(results: &mut Results, is_brief: bool) {
+/// Measures all workloads on a dedicated server.
+pub async fn measure(results: &mut Results) {
     let settings = ["shared_buffers=512MB", "max_wal_size=8GB", "checkpoint_timeout=30min"];
     let server = Server::start("bench-checked", &settings);
     let db = Db::on(&server).await;
@@ -85,7 +85,7 @@ pub async fn measure(results: &mut Results, is_brief: bool) {
     ];
     for (case, goal, script) in cases {
         let workloads = GUARDS.map(|guard| (db.writer.as_str(), script(guard)));
-        let [unguarded, triggers, checked] = throughput(&db, if is_brief { 1 } else { ROUNDS }, workloads);
+        let [unguarded, triggers, checked] = throughput(&db, ROUNDS, workloads);
         for (guard, rates, goal) in
             [(Guard::Triggers, triggers, Goal::None), (Guard::Checked, checked, Goal::AtLeast(goal))]
         {

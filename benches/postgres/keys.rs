@@ -5,7 +5,10 @@ use fencedlock::{
     api::GuardMode,
     boundary::{Backend, ExamineRequest, MovedBy},
 };
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use fencedlock_test_servers::postgres::{Db, Server, sqlstate, text, texts};
 use serde_json::json;
 
@@ -30,10 +33,10 @@ pub async fn measure(results: &mut Results) {
     db.admin.batch_execute(&role).await.unwrap();
     create_table(&db, "plain", 0, None).await;
     create_table(&db, "one", 1, None).await;
-    create_table(&db, "ten", 10, None).await;
+    create_table(&db, "ten", sized(10, 2), None).await;
     create_table(&db, "keyed", 1, None).await;
     create_table(&db, "bound", 1, Some("report")).await;
-    for (table, keys) in [("few", 1_000), ("many", 1_000_000)] {
+    for (table, keys) in [("few", 1_000), ("many", sized(1_000_000, 1_000))] {
         create_table(&db, table, 1, None).await;
         create_fences(&db, table, keys).await;
     }
@@ -50,7 +53,7 @@ pub async fn measure(results: &mut Results) {
             (writer, update_as_owner("keyed")),
             (writer, update_as_owner("bound")),
             (writer, take_and_update("few", 1_000)),
-            (writer, take_and_update("many", 1_000_000)),
+            (writer, take_and_update("many", sized(1_000_000, 1_000))),
         ],
     );
     for (name, measured, baseline, goal) in [
@@ -170,7 +173,7 @@ fn take_and_update(table: &str, keys: u32) -> String {
 /// Runs each script as its role, and returns its transactions per second in each round.
 pub fn throughput<const N: usize>(db: &Db, rounds: usize, workloads: [(&str, String); N]) -> [Vec<f64>; N] {
     let mut rates = [const { Vec::new() }; N];
-    for round in 0..rounds {
+    for round in 0..sized(rounds, 1) {
         for index in (0..N).map(|position| (round + position) % N) {
             let (role, script) = &workloads[index];
             rates[index].push(pgbench::transactions_per_second(&db.url(role), script, CLIENTS, SECONDS, ""));

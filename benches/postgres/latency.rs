@@ -17,6 +17,7 @@ use fencedlock_lab::{
             Goal::{AtMost, None as NoGoal},
             Results, quantile,
         },
+        size::sized,
         world::{is_granted, lease_spec},
     },
     plane::ControlPlane,
@@ -68,7 +69,7 @@ pub async fn measure(db: &Db, results: &mut Results) {
     })
     .await;
     let mut grants = Vec::new();
-    for n in 1..=TAKEOVERS {
+    for n in 1..=sized(TAKEOVERS, 2) {
         let holder = format!("w-{n}");
         let started = Instant::now();
         cluster.take_over(&holder, n).await;
@@ -76,7 +77,7 @@ pub async fn measure(db: &Db, results: &mut Results) {
         grants.push(started.elapsed().as_secs_f64() * 1e3);
     }
     let mut isolated = Vec::new();
-    for n in 1..=ISOLATED {
+    for n in 1..=sized(ISOLATED, 1) {
         let holder = format!("isolated-{n}");
         db.until_disconnected(&db.operator).await;
         let started = Instant::now();
@@ -85,13 +86,13 @@ pub async fn measure(db: &Db, results: &mut Results) {
         isolated.push(started.elapsed().as_secs_f64() * 1e3);
     }
     let mut revocations = Vec::new();
-    for n in 1..=REVOCATIONS {
+    for n in 1..=sized(REVOCATIONS, 1) {
         revocations.push(cluster.revocation(db, TAKEOVERS + ISOLATED + n).await);
     }
     operator.stop();
     db.admin.batch_execute("create table floor (epoch bigint); insert into floor values (0)").await.unwrap();
     let mut floors = Vec::new();
-    for n in 1..=TAKEOVERS {
+    for n in 1..=sized(TAKEOVERS, 2) {
         floors.push(cluster.floor(db, n).await);
     }
     results.add("grant_latency_pg_p50_ms", quantile(&mut grants, 0.5), "ms", NoGoal);

@@ -1,7 +1,7 @@
 //! Benchmarks the guard on a real PostgreSQL server: single-row updates with the guard, without it and with
 //! an empty trigger in alternating rounds; activation under load; proof duration; grant and revocation
 //! latency; shared tables and keys; and checked transactions. Run by `make bench`. The arguments `latency`, `keys`
-//! and `checked` each run only that part. `checked brief` runs one round, and records nothing.
+//! and `checked` each run only that part.
 
 #![allow(
     missing_docs,
@@ -27,7 +27,10 @@ use std::{
 };
 
 use fencedlock::api::GuardMode;
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use fencedlock_test_servers::postgres::{Db, Server, activate, claim, connect, examine, text};
 
 /// The number of measurements per table and setting.
@@ -44,12 +47,8 @@ async fn main() {
         return results.write();
     }
     if std::env::args().any(|argument| argument == "checked") {
-        let is_brief = std::env::args().any(|argument| argument == "brief");
-        checked::measure(&mut results, is_brief).await;
-        if !is_brief {
-            results.write();
-        }
-        return;
+        checked::measure(&mut results).await;
+        return results.write();
     }
     let server = Server::start("bench", &["max_connections=100", "shared_buffers=256MB", "max_wal_size=4GB"]);
     if std::env::args().any(|argument| argument == "latency") {
@@ -88,7 +87,7 @@ async fn main() {
     ] {
         let options = format!("-c fencedlock.claim={} {setting}", claim(1, "bench"));
         let mut sums = [0.0; 3];
-        for _ in 0..ROUNDS {
+        for _ in 0..sized(ROUNDS, 1) {
             for (sum, script) in sums.iter_mut().zip(&scripts) {
                 *sum += pgbench::transactions_per_second(&url, script, clients, SECONDS, &options);
             }
@@ -105,7 +104,7 @@ async fn main() {
     proof_cost(&db, &mut results).await;
     latency::measure(&Db::on(&server).await, &mut results).await;
     keys::measure(&mut results).await;
-    checked::measure(&mut results, false).await;
+    checked::measure(&mut results).await;
     results.write();
 }
 
@@ -138,7 +137,7 @@ async fn activation_under_load(
         });
     }
     let mut durations = Vec::new();
-    for next in 2..202 {
+    for next in 2..sized(202, 4) {
         let started = Instant::now();
         activate(boundary, next, "bench").await;
         durations.push(started.elapsed().as_secs_f64() * 1000.0);
@@ -164,12 +163,12 @@ async fn proof_cost(db: &Db, results: &mut Results) {
     };
     let before = transactions().await;
     let mut durations = Vec::new();
-    for _ in 0..20 {
+    for _ in 0..sized(20, 1) {
         let started = Instant::now();
         examine(&boundary).await;
         durations.push(started.elapsed().as_secs_f64() * 1000.0);
     }
     let after = transactions().await;
     results.add("pg_proof_p50_ms", quantile(&mut durations, 0.5), "ms", Goal::None);
-    results.add("pg_proof_transactions", (after - before) / 20.0, "transactions", Goal::None);
+    results.add("pg_proof_transactions", (after - before) / sized(20.0, 1.0), "transactions", Goal::None);
 }

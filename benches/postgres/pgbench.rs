@@ -6,6 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use fencedlock_lab::bench::size::sized;
+
 /// The start of a run that is not counted. New sessions compile the guard's functions and fill their caches.
 const WARM_UP_SECONDS: f64 = 0.5;
 
@@ -15,7 +17,8 @@ pub fn transactions_per_second(url: &str, script: &str, clients: u32, seconds: u
     let logs = tempfile::tempdir().unwrap();
     let mut pgbench = Command::new("pgbench")
         .args(["--no-vacuum", "--protocol=prepared", "--define=is_first=1", "--file=-", "--log"])
-        .args([format!("--client={clients}"), format!("--jobs={clients}"), format!("--time={seconds}")])
+        .args([format!("--client={clients}"), format!("--jobs={clients}")])
+        .arg(sized(format!("--time={seconds}"), "--transactions=5".to_owned()))
         .arg(url)
         .current_dir(&logs)
         .env("PGOPTIONS", options)
@@ -32,7 +35,7 @@ pub fn transactions_per_second(url: &str, script: &str, clients: u32, seconds: u
         ends.extend(fs::read_to_string(log.unwrap().path()).unwrap().lines().map(end_of_transaction));
     }
     ends.sort_by(f64::total_cmp);
-    let start = ends[0] + WARM_UP_SECONDS;
+    let start = ends[0] + sized(WARM_UP_SECONDS, 0.0);
     ends.retain(|end| *end > start);
     ends.len() as f64 / (ends.last().unwrap() - start)
 }

@@ -18,7 +18,10 @@ use std::{
 };
 
 use fencedlock::{api::GuardMode::Enforce, boundary::redis::Redis, epoch::claim::redis_user};
-use fencedlock_lab::bench::results::{Goal, Results, quantile};
+use fencedlock_lab::bench::{
+    results::{Goal, Results, quantile},
+    size::sized,
+};
 use fencedlock_test_servers::redis::{
     Follower, Server, activate, examine, fleet_boundary, is_proven, password,
 };
@@ -35,7 +38,8 @@ async fn main() {
     let boundary = server.boundary(Enforce);
     let mut results = Results::default();
     let mut durations = Vec::new();
-    for epoch in 1..=200 {
+    let last_epoch = sized(200, 2);
+    for epoch in 1..=last_epoch {
         let started = Instant::now();
         activate(&boundary, epoch, "a").await;
         durations.push(started.elapsed().as_secs_f64() * 1000.0);
@@ -43,11 +47,11 @@ async fn main() {
     results.add("redis_activation_p50_ms", quantile(&mut durations, 0.5), "ms", Goal::None);
     results.add("redis_activation_p99_ms", quantile(&mut durations, 0.99), "ms", Goal::None);
 
-    let owner = redis_user("team", "ledger", 200);
+    let owner = redis_user("team", "ledger", last_epoch);
     let secret = password("a");
     let mut guarded = Vec::new();
     let mut unguarded = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..sized(ROUNDS, 1) {
         guarded.push(writes_per_second(&server, &owner, secret.as_str()));
         unguarded.push(writes_per_second(&server, "adm", "adm"));
     }
@@ -58,14 +62,14 @@ async fn main() {
         Goal::None,
     );
 
-    results.add("redis_proof_p50_ms", median_proof_ms(&boundary, 200).await, "ms", Goal::None);
+    results.add("redis_proof_p50_ms", median_proof_ms(&boundary, last_epoch).await, "ms", Goal::None);
     measure_fleet(&mut results).await;
     results.write();
 }
 
 async fn median_proof_ms(boundary: &Redis, epoch: u64) -> f64 {
     let mut proofs = Vec::new();
-    for _ in 0..20 {
+    for _ in 0..sized(20, 1) {
         let started = Instant::now();
         assert!(is_proven(&examine(boundary, epoch, "a").await));
         proofs.push(started.elapsed().as_secs_f64() * 1000.0);
@@ -79,7 +83,7 @@ async fn measure_fleet(results: &mut Results) {
     let shared = Arc::default();
     let url = server.url("fencedlock", "op");
     let boundaries: Vec<_> =
-        (0..200).map(|i| fleet_boundary(&shared, &url, "team", &format!("lock-{i}"))).collect();
+        (0..sized(200, 2)).map(|i| fleet_boundary(&shared, &url, "team", &format!("lock-{i}"))).collect();
 
     let started = Instant::now();
     join_all(boundaries.iter().map(|boundary| activate(boundary, 1, "a"))).await;
@@ -87,8 +91,9 @@ async fn measure_fleet(results: &mut Results) {
 
     let _followers = join_all(boundaries.iter().map(Follower::start)).await;
     let before = commands_processed(&server).await;
-    tokio::time::sleep(REST).await;
-    let rate = (commands_processed(&server).await - before) / REST.as_secs_f64();
+    let rest = sized(REST, REST / 100);
+    tokio::time::sleep(rest).await;
+    let rate = (commands_processed(&server).await - before) / rest.as_secs_f64();
     let connections = server.operator_connections().await.len() as f64;
     results.add("redis_200_connections", connections, "connections", Goal::AtMost(1.0));
     results.add("redis_200_commands_per_s", rate, "1/s", Goal::AtMost(5.0));
@@ -122,7 +127,7 @@ fn writes_per_second(server: &Server, user: &str, password: &str) -> f64 {
             "-P",
             "16",
             "-n",
-            "1000000",
+            sized("1000000", "10000"),
             "-r",
             "10000",
             "--csv",

@@ -3,4 +3,5 @@
 pub mod memory;
 pub mod process;
 pub mod results;
+pub mod size;
 pub mod world;

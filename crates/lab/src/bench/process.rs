@@ -11,7 +11,7 @@ use std::{
 
 use fencedlock_testkit::{repository, reserve_port, scratch_dir};
 
-use super::memory;
+use super::{memory, size::sized};
 
 /// The static binary that `make bench` names, or else the one that cargo built.
 pub fn program() -> PathBuf {
@@ -69,7 +69,7 @@ impl Process {
         let started = Instant::now();
         let child =
             command.stdout(Stdio::null()).stderr(log).spawn().expect("the binary exists: run `make bench`");
-        Self { binary, child, port, started, poll_interval: Duration::from_millis(500) }
+        Self { binary, child, port, started, poll_interval: Duration::from_millis(sized(500, 100)) }
     }
 
     pub fn get(&self, path: &str) -> Option<String> {
@@ -119,7 +119,7 @@ impl Process {
                 return;
             }
             last = now;
-            tokio::time::sleep(Duration::from_secs(2)).await;
+            tokio::time::sleep(Duration::from_millis(sized(2_000, 200))).await;
         }
     }
 

@@ -5,6 +5,8 @@ use std::fs;
 use fencedlock_testkit::repository;
 use serde_json::{Value, json};
 
+use super::size::is_tiny;
+
 const COMMAND: &str = "make bench";
 
 /// The target bound for a benchmark result.
@@ -28,15 +30,18 @@ impl Results {
         };
         println!(
             "{name:<28} {value:>12} {unit:<12} goal {goal}{}",
-            if met == Some(false) { "  MISSED" } else { "" }
+            if met == Some(false) && !is_tiny() { "  MISSED" } else { "" }
         );
         self.0.push(
             json!({"name": name, "value": value, "unit": unit, "goal": goal, "met": met, "command": COMMAND}),
         );
     }
 
-    /// Writes benches/results/latest.json, keeping the results of other benchmarks.
+    /// Writes benches/results/latest.json, keeping the results of other benchmarks. A tiny run writes nothing.
     pub fn write(&self) {
+        if is_tiny() {
+            return;
+        }
         let path = repository().join("benches/results/latest.json");
         let before: Value =
             fs::read_to_string(&path).map_or(Value::Null, |text| serde_json::from_str(&text).unwrap());
