@@ -26,17 +26,20 @@ pub(super) struct ProblemCollector {
 impl Collector for ProblemCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let now = (Timestamp::now(), Instant::now());
-        let shards = self.shards.all();
-        let locks_with = |problem| {
-            let found = shards.iter().flat_map(|shard| {
-                shard.caches.locks.keys(|_, lock| lock.protection.has(problem, lock.valid_until, now))
+        let mut problems = ProblemLabel::ALL.map(|problem| (problem, Vec::new()));
+        for shard in self.shards.all() {
+            shard.caches.locks.for_each(|key, lock| {
+                for (problem, locks) in &mut problems {
+                    if lock.protection.has(*problem, lock.valid_until, now) {
+                        locks.push(key.clone());
+                    }
+                }
             });
-            (problem, found.collect())
-        };
+        }
         let help =
             "1 for each problem of a FencedLock; the series without a lock counts those beyond the limit";
         let mut metric = encoder.encode_descriptor("lock_problem", help, None, MetricType::Gauge)?;
-        for (problem, lock, count) in series(ProblemLabel::ALL.map(locks_with), self.limit) {
+        for (problem, lock, count) in series(problems, self.limit) {
             let (namespace, name) = lock.as_ref().map(ObjectKey::parts).unwrap_or_default();
             let problem = format!("{problem:?}");
             // Prometheus gives the label `namespace` to the operator's own pod.
@@ -55,8 +58,13 @@ fn series(
 ) -> Vec<(ProblemLabel, Option<ObjectKey>, usize)> {
     let mut series = Vec::new();
     for (problem, mut locks) in problems {
+        let unnamed = locks.len().saturating_sub(limit);
+        if unnamed > 0 {
+            // There may be 100,000, so only those that are named are sorted.
+            locks.select_nth_unstable(limit);
+            locks.truncate(limit);
+        }
         locks.sort_unstable();
-        let unnamed = locks.split_off(limit.min(locks.len())).len();
         limit -= locks.len();
         series.extend(locks.into_iter().map(|lock| (problem, Some(lock), 1)));
         series.extend((unnamed > 0).then_some((problem, None, unnamed)));

@@ -104,6 +104,13 @@ impl<K: Summarise> Cache<K> {
             .collect()
     }
 
+    /// Calls `visit` with each object's key and summary.
+    pub(crate) fn for_each(&self, mut visit: impl FnMut(&ObjectKey, &K::Summary)) {
+        for (key, entry) in &self.inner.lock().objects {
+            visit(key, &entry.summary);
+        }
+    }
+
     /// Calls `visit` with each object's summary.
     pub(crate) fn summaries(&self, visit: impl FnMut(&K::Summary)) {
         self.inner.lock().objects.values().map(|entry| &entry.summary).for_each(visit);
