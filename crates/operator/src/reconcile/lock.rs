@@ -159,7 +159,8 @@ fn still_awaits_fence(shard: &Shard, key: &ObjectKey, observed: &LockSnapshot) -
     (decision.needs.is_none() && is_unchanged).then_some(decision)
 }
 
-/// Whether the stored status has no good verdict, and the lock's owner waits for a store that fails.
+/// Whether the stored status has no good verdict, and the lock's owner waits for stores that all fail. A boundary that
+/// works may still have to be closed on a former owner, which must not wait among the retries.
 fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDecision) -> bool {
     let verdict = recorded.status.as_ref().and_then(|status| status.verdict);
     let has_failed = |state: &ActivationState| {
@@ -168,6 +169,10 @@ fn is_failing(recorded: &FencedLock, observed: &LockSnapshot, decision: &LockDec
     verdict < Some(Verdict::RiskAccepted)
         && (matches!(decision.grant.standing, GrantOutcome::FenceUnreadable { .. })
             || observed.activations.values().any(has_failed))
+        && observed.boundaries.iter().all(|entry| {
+            observed.unreadable_fences.contains_key(&entry.name)
+                || observed.activations.get(&entry.name).is_some_and(has_failed)
+        })
 }
 
 /// The `deletionPolicy` that all enforcing boundaries of the lock have, if any.
