@@ -201,6 +201,11 @@ impl CoverageChecks {
                 return NextRead::After(None);
             }
             if !record.is_due && record.input_hash == reader.input_hash {
+                // A failed read may wait long for its store, but the proof ends when the last result is too old.
+                let outdated_in = ProofSchedule::max_age_of(boundary.spec.proof.as_ref())
+                    .checked_sub(now - record.read_at)
+                    .filter(|left| !left.is_zero());
+                let retry_after = retry_after.map(|wait| wait.min(outdated_in.unwrap_or(wait)));
                 let wait = retry_after.or_else(|| record.recheck_after(now));
                 if wait != Some(Duration::ZERO) {
                     return NextRead::After(wait);
