@@ -21,6 +21,7 @@ mod mysql;
 mod rest;
 mod server;
 mod shared_server;
+mod tenants;
 
 use std::time::{Duration, Instant};
 
@@ -31,6 +32,7 @@ use fencedlock_lab::{
             Goal::{self, AtMost},
             Results, quantile,
         },
+        size::sized,
     },
     plane::ControlPlane,
 };
@@ -43,7 +45,7 @@ use kube::{
 };
 use server::ServerProcesses;
 
-const PARTS: [&str; 6] = ["postgres", "mysql", "connections-postgres", "connections-mysql", "repair", "rest"];
+const PARTS: [&str; 7] = ["postgres", "mysql", "tenants", "connections-postgres", "connections-mysql", "repair", "rest"];
 /// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
 const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];
 const SIMULTANEOUS: usize = 200;
@@ -72,6 +74,10 @@ async fn main() {
     if parts.iter().any(|part| part == "rest") {
         rest::run().await;
     }
+    if is_selected("tenants") {
+        let (plane, client) = start_control_plane("bench-tenants").await;
+        tenants::run(&plane, &client).await.write();
+    }
     if is_selected("postgres") {
         postgres().await;
     }
@@ -90,7 +96,7 @@ fn settings(defaults: [usize; 3]) -> [usize; 3] {
     std::array::from_fn(|index| {
         let name = ["BOUNDARIES", "DATABASES", "SECONDS"][index];
         std::env::var(format!("FENCEDLOCK_BENCH_{name}"))
-            .map_or(defaults[index], |value| value.parse().unwrap())
+            .map_or(sized(defaults, [2, 1, 2])[index], |value| value.parse().unwrap())
     })
 }
 
@@ -109,14 +115,14 @@ async fn postgres() {
     let (server, other) = (Server::start("fleet", &[]), Server::start("hung", &[]));
     println!("declaring {count} boundaries in {databases} databases, on port {}", server.port);
     let fleet = Fleet::declare(&client, &server, "team", count, databases).await;
-    let hung = Fleet::declare(&client, &other, "hung", HUNG, 1).await;
+    let hung = Fleet::declare(&client, &other, "hung", sized(HUNG, 1), 1).await;
     let statuses = Statuses::watch(&client);
     let mut results = Results::default();
 
     let processes = ServerProcesses::of(&server);
     let operator = Process::start(Binary::Operator, &plane.kubeconfig);
     let (started, server_cpu) = (Instant::now(), processes.cpu());
-    let usage = processes.usage(statuses.until_enforced(count + HUNG)).await;
+    let usage = processes.usage(statuses.until_enforced(count + hung.locks.len())).await;
     results.add("fleet_first_start_s", started.elapsed().as_secs_f64(), "s", AtMost(180.0));
     results.add("fleet_first_start_database_cpu_s", processes.cpu() - server_cpu, "s", Goal::None);
     results.add("fleet_first_start_operator_cpu_s", operator.cpu(), "s", Goal::None);
@@ -126,7 +132,7 @@ async fn postgres() {
 
     let locks: Vec<_> = fleet.locks.iter().step_by((count / SIMULTANEOUS).max(1)).collect();
     let mut takeovers = Vec::new();
-    for round in 0..ROUNDS {
+    for round in 0..sized(ROUNDS, 1) {
         let holder = format!("next-{round}");
         let started = Instant::now();
         join_all(locks.iter().map(|lock| lock.take_over(&statuses, &holder))).await;
@@ -138,7 +144,7 @@ async fn postgres() {
     operator.stop();
 
     let mut floors = Vec::new();
-    for round in 0..ROUNDS {
+    for round in 0..sized(ROUNDS, 1) {
         floors.push(fleet.floor(&locks, &statuses, round).await.as_secs_f64());
     }
     let takeovers = quantile(&mut takeovers, 0.5);
