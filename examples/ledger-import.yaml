@@ -22,6 +22,7 @@ spec:
     name: ledger-import
   type: Postgres
   mode: Observe
+  deletionPolicy: Open
   postgres:
     connection:
       secretKeyRef: {name: ledger-db, key: url}

@@ -6,6 +6,7 @@ spec:
   lockRef: {name: report}
   type: Postgres
   mode: Enforce
+  deletionPolicy: Open
   postgres:
     connection: {secretKeyRef: {name: report-db, key: url}}
     tables: [{schema: public, name: report}]

@@ -8,6 +8,7 @@ spec:
   lockRef: {name: ledger-import}
   type: Postgres
   mode: Observe
+  deletionPolicy: Open
   connection:
     secretName: ledger-postgresql
     host: ledger-postgresql

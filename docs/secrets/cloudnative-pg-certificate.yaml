@@ -8,6 +8,7 @@ spec:
   lockRef: {name: ledger-import}
   type: Postgres
   mode: Observe
+  deletionPolicy: Open
   connection:
     secretName: ledger-fencedlock-tls
     host: ledger-rw

@@ -9,6 +9,7 @@ spec:
   lockRef: {name: ledger-import}
   type: Postgres
   mode: Observe
+  deletionPolicy: Open
   connection:
     secretName: ledger-fencedlock
     hostKey: host

@@ -7,6 +7,7 @@ spec:
   lockRef: {name: ledger-import}
   type: Postgres
   mode: Observe
+  deletionPolicy: Open
   connection:
     secretName: fencedlock.ledger.credentials.postgresql.acid.zalan.do
     host: ledger

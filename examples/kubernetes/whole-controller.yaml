@@ -23,6 +23,7 @@ spec:
   lockRef: {name: order-controller}
   type: ServiceAccount
   mode: Observe
+  deletionPolicy: Open
   serviceAccount:
     name: order-controller
     exceptions:

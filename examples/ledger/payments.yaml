@@ -23,6 +23,7 @@ spec:
     name: payments
   type: Postgres
   mode: Enforce
+  deletionPolicy: Open
   postgres:
     connection:
       secretKeyRef: {name: payments-db, key: url}

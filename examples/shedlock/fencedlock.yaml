@@ -16,6 +16,7 @@ spec:
   lockRef: {name: billing}
   type: Postgres
   mode: Enforce
+  deletionPolicy: Open
   postgres:
     connection: {secretKeyRef: {name: billing-db, key: url}}
     sharedTables: [{schema: public, name: "*", except: [shedlock]}]

@@ -30,7 +30,7 @@ pub(super) enum Command {
     Ledger(ledger::Args),
     /// Print the SQL that installs a PostgreSQL or MySQL guard, or remove a guard
     Guard(guard::Args),
-    /// Test the installation: the operator, its version and permissions, CRDs and policies
+    /// Test the installation, or with -f try manifests before they are applied
     Check(check::Args),
     /// Show the versions of this binary and of the operator
     Version(version::Args),

@@ -49,7 +49,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ),
     ("run", &["fencedlock run --lock ledger-import -- psql -f import.sql"]),
     ("copy-binary", &["fencedlock copy-binary /shared"]),
-    ("check", &["fencedlock check", "fencedlock check -n books"]),
+    ("check", &["fencedlock check", "fencedlock check -n books", "fencedlock check -f manifests"]),
     ("version", &["fencedlock version", "fencedlock version --client"]),
     ("operator", &["fencedlock operator --namespace books,shop --listen 127.0.0.1:8080"]),
     ("crds", &["fencedlock crds | kubectl apply --server-side -f -"]),

@@ -16,6 +16,7 @@ use fencedlock_lab::{
 use fencedlock_test_servers::{
     mysql::{INSERT, NO_CLAIM, OK, Server},
     postgres::{Db, sqlstate, text},
+    redis,
 };
 use fencedlock_testkit::{
     eventually,
@@ -65,6 +66,32 @@ impl<'a> Shell<'a> {
 
     pub fn run(&self, script: &str) -> String {
         self.try_run(script).unwrap_or_else(|output| panic!("{script}\n{output}"))
+    }
+
+    /// Like [`Self::run`], without standard error.
+    pub fn run_for_output(&self, script: &str) -> String {
+        let output = self.command(script).output().unwrap();
+        assert!(output.status.success(), "{script}\n{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// The generated manifests must pass `check` and the audit without a warning.
+    fn assert_clean(&self, manifests: &str) {
+        let namespace = &self.lab.namespace;
+        self.run(&format!("fencedlock check -f {manifests} --operator {namespace}/fencedlock"));
+        self.run(&format!("fencedlock audit {manifests} --fail-on warning"));
+    }
+
+    /// Sets up another workload in a directory of its own, with the same command lines as the first.
+    fn add_second_workload(&self, init: &str, database: &str) {
+        self.run(&format!("mkdir second; cd second; {init} --lock second; {database}"));
+        let url = |secret| {
+            self.run(&format!(
+                "kubectl get secret {secret} -n {} -o jsonpath={{.data.url}}",
+                self.lab.namespace
+            ))
+        };
+        assert_eq!(url("second-fencedlock"), url("job-fencedlock"));
     }
 
     fn assert_fails(&self, script: &str, expected: &str) {
@@ -120,6 +147,7 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     shell.run(&init);
     assert!(lab.locks().list(&Default::default()).await.unwrap().items.is_empty());
     let [enrol, apply, status, enforce] = shell.steps();
+    shell.assert_clean("manifests");
 
     let _operator = fixture.operator(Duration::ZERO).await;
     shell.run(&apply);
@@ -190,6 +218,9 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
         let password = url.split_once('@').unwrap().0.rsplit(':').next().unwrap();
         assert!(!files.contains(&format!(":{password}@")), "{files}");
     }
+
+    shell.assert_clean("manifests");
+    shell.add_second_workload(&init, &database);
 
     let _operator = lab.operator_with_defaults().await;
     shell.run(&apply);
@@ -276,7 +307,8 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
         ("JOB", job.to_string()),
     ];
     let init = shell.init(&format!("job/job -f - {CRITICAL} --image fencedlock:1 --writer-role worker"));
-    shell.run(&format!("printf %s \"$JOB\" | {init}"));
+    let init = format!("printf %s \"$JOB\" | {init}");
+    shell.run(&init);
     let [database, apply, _patch, status, enforce] = shell.steps();
 
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
@@ -290,6 +322,7 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     // The second run must leave the login working.
     shell.run(&database);
     shell.run(&database);
+    shell.assert_clean("manifests");
 
     let _operator = lab.operator_with_defaults().await;
     shell.run(&apply);
@@ -319,4 +352,50 @@ async fn a_mysql_client_is_fenced_by_the_printed_steps() {
     let findings =
         shell.run(&format!("{audit}; fencedlock audit job.json enforce.yaml -n {namespace} --fail-on never"));
     assert!(findings.contains("workload-without-run"), "{findings}");
+
+    server.sql("create schema other; create table other.t (id int); grant insert on other.t to web; revoke all on app.* from web");
+    shell.add_second_workload(&init.replace("--writer-role worker", "--writer-role web"), &database);
+    shell.assert_clean("second/manifests");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_client_is_fenced_in_two_rounds() {
+    let (lab, server) = (Lab::new().await, redis::Server::new());
+    server.query("ACL DELUSER fencedlock").await;
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "job", "image": "redis", "command": ["redis-cli"]}]});
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "job"}, "spec": {"template": {"spec": pod}}});
+    let administrator = server.url("adm", "adm");
+    let mut shell = Shell::new(&lab);
+    shell.variables = vec![
+        ("REDIS_CLIENT", format!("redis-cli --no-auth-warning -u {administrator}")),
+        ("FENCEDLOCK_DATABASE_URL", administrator),
+        ("REDIS_URL", format!("redis://127.0.0.1:{}", server.port)),
+        ("JOB", job.to_string()),
+    ];
+    let init = format!(
+        "printf %s \"$JOB\" | {}",
+        shell.init(&format!("job/job -f - {CRITICAL} --image fencedlock:1"))
+    );
+    shell.assert_fails(&init, "--keys is required");
+    shell.run(&format!("{init} --keys 'ledger:*'"));
+    let [database, apply, _patch, status, enforce] = shell.steps();
+    let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port));
+    shell.run(&database);
+    // A node without the user gets the password in the Secret.
+    server.query("ACL DELUSER fencedlock").await;
+    shell.run(&database);
+    shell.assert_clean("manifests");
+    shell.add_second_workload(&format!("{init} --keys 'other:*'"), &database);
+    shell.assert_clean("second/manifests");
+
+    let _operator = lab.operator_with_defaults().await;
+    shell.run(&apply);
+    server.query("ACL SETUSER old on >old ~ledger:* +set").await;
+    shell.until_output(&format!("{status} --fixes"), "ACL SETUSER old resetkeys %R~ledger:*").await;
+    server.query("ACL DELUSER old").await;
+    shell.run(&enforce);
+    lab.until("job", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+    let write = "sh -c 'redis-cli -e -u \"$REDIS_URL\" --no-auth-warning set ledger:x written'";
+    shell.run(&format!("fencedlock run --lock job -n {} -- {write}", lab.namespace));
+    assert_eq!(server.query("GET ledger:x").await, "written");
 }

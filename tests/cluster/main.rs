@@ -55,6 +55,7 @@ mod redis;
 mod renewals;
 mod restore;
 mod revoke;
+mod rounds;
 mod secrets;
 mod service_account;
 mod serving;

@@ -8,12 +8,16 @@ use fencedlock_test_servers::postgres::{Db, Server, sqlstate};
 use fencedlock_testkit::{eventually, tools::tool};
 use serde_json::{Value, json};
 
-use crate::postgres::{boundary, critical_lock, enforced};
+use crate::{
+    init::Shell,
+    postgres::{boundary, critical_lock, enforced},
+    rounds::accepted,
+};
 
 /// A name that breaks out of any SQL, YAML or shell quoting that is wrong.
 const ADMINISTRATOR: &str = "d'b\"a $(false): x";
 
-/// Waits until the fixes contain all of `expected`, then runs the SQL and the commands as printed.
+/// Waits until the fixes contain all of `expected`, then accepts them all and runs them.
 async fn apply_fixes(lab: &Lab, server: &Server, db: &Db, expected: &[&str]) {
     let fixes = eventually("the fixes", async || {
         let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
@@ -23,13 +27,14 @@ async fn apply_fixes(lab: &Lab, server: &Server, db: &Db, expected: &[&str]) {
     .await;
     let status = lab.fencedlock(&["status", "a"]);
     assert!(!status.contains(" more)") && !status.contains("Conditions:"), "{status}");
-    let (sql, shell): (Vec<_>, Vec<_>) =
-        fixes.split("\n\n").partition(|paragraph| paragraph.starts_with("--"));
-    db.admin.batch_execute(&sql.join("\n")).await.expect(&fixes);
     let path = format!("{}:{}", tool("kubectl").parent().unwrap().display(), std::env::var("PATH").unwrap());
     let output = Command::new("bash")
-        .args(["-eo", "pipefail", "-c", &shell.join("\n")])
-        .envs([("PATH", path), ("URL_FOR_DB", verified_url(db))])
+        .args(["-eo", "pipefail", "-c", &accepted(&fixes)])
+        .envs([
+            ("PATH", path),
+            ("URL_FOR_DB", verified_url(db)),
+            ("CLIENT_FOR_DB", format!("psql -X {}", db.url("postgres"))),
+        ])
         .envs([("KUBECONFIG", &lab.plane.kubeconfig), ("CA_FOR_DB", &server.dir.join("ca.crt"))])
         .output()
         .unwrap();
@@ -85,7 +90,7 @@ async fn fix_the_database_and_enforce(lab: &Lab, server: &Server, db: &Db) {
         "role: \"second\"",
         "role: \"third\"",
         "target: \"public.outbox\"",
-        "\"value\":\"public.run_log\"",
+        "target: \"public.run_log\"",
         "ACCEPTS A RISK",
         "Observing at write boundary db",
     ];
@@ -107,7 +112,7 @@ async fn the_printed_fixes_lead_to_enforced_in_four_rounds() {
     // An administrator can bypass every guard on its server.
     let (lab, server) = (Lab::new().await, Server::start("four-rounds", &[]));
     let db = Db::on(&server).await;
-    replace_secret(&lab, "uri", &verified_url(&db).replacen("@", "p@ss/word@", 1));
+    replace_secret(&lab, "address", &verified_url(&db).replacen("@", "p@ss/word@", 1));
     let _operator = declare_with_mistakes(&lab, &db).await;
     apply_fixes(&lab, &server, &db, &["writeBoundaries:", "create rolebinding"]).await;
     apply_fixes(&lab, &server, &db, &["SecretKeyMissing", "create secret"]).await;
@@ -121,6 +126,51 @@ async fn with_correct_credentials_two_rounds_are_enough() {
     lab.share_secret(&db).await;
     let _operator = declare_with_mistakes(&lab, &db).await;
     fix_the_database_and_enforce(&lab, &server, &db).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
+    let (lab, db) = (Lab::new().await, Db::new().await);
+    for table in ["payslips", "sums", "carts"] {
+        db.create_table(table, "(v text)").await;
+    }
+    let [accounts, web] = ["accounts", "web"].map(|role| format!("{}_{role}", db.name));
+    let roles = format!(
+        "create role {accounts}; alter table sums owner to {accounts}; create role {web} login; grant insert on carts to {web}"
+    );
+    db.admin.batch_execute(&roles).await.unwrap();
+    lab.share_secret(&db).await;
+    let _operator = lab.operator_with_defaults().await;
+    let mut spec = boundary(&db, "Enforce");
+    spec["lockRef"]["name"] = "pey".into();
+    spec["postgres"]["tables"].as_array_mut().unwrap().push(json!({"schema": "public", "name": "payslip"}));
+    lab.declare_boundary("db", spec).await;
+    lab.declare_spec("pay", critical_lock()).await;
+    let mut shell = Shell::new(&lab);
+    shell.variables = vec![("CLIENT_FOR_DB", format!("psql -X {}", db.url("postgres")))];
+    let status = format!("fencedlock status pay -n {}", lab.namespace);
+    let fixes = format!("{status} --fixes");
+
+    assert!(!shell.until_output(&status, "Did you mean \"pay\"?").await.contains("BoundaryMissing"));
+    shell.run(&format!("{fixes} | sh"));
+    shell.until_output(&status, "Did you mean \"public.payslips\"?").await;
+    shell.until_output(&status, &format!("public.carts would refuse \"{web}\"")).await;
+    shell.run(&format!("{fixes} | sh"));
+    let worker = db.session(&db.writer).await;
+    for table in ["payslips", "sums"] {
+        eventually("a guard", async || sqlstate(&worker, &format!("delete from {table}")).await == "FL001")
+            .await;
+    }
+    assert_eq!(sqlstate(&worker, "delete from carts").await, "ok");
+
+    // The user removes the echo, but leaves the placeholder.
+    let script = shell.until_output(&fixes, "target: \"public.carts\"").await;
+    shell.run(&script.replace("echo 'Skipped a fix that accepts a risk' || ", ""));
+    shell.until_output(&status, "PlaceholderFound").await;
+    assert!(shell.until_output(&status, "Unproven (LimitNotAccepted)").await.contains("WritesNotCovered"));
+    lab.patch_boundary("db", json!({"harmlessWrites": [{"target": "public.carts", "reason": "rebuilt"}]}))
+        .await;
+    lab.until("pay", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

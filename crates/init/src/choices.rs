@@ -90,12 +90,10 @@ pub fn parse_class(text: &str) -> Result<LockClass, String> {
         .ok_or_else(|| "use CorrectnessCritical or EfficiencyOnly".to_owned())
 }
 
-/// The databases for which a boundary can be generated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-#[value(rename_all = "verbatim")]
+/// The SQL databases for which a boundary can be generated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DatabaseType {
     Postgres,
-    #[value(name = "MySQL", alias = "MariaDB")]
     MySql,
 }
 
@@ -145,6 +143,8 @@ pub struct Choices {
     /// Whether a lock in the code gets triggers instead of checked transactions.
     pub triggers: bool,
     pub tables: Vec<String>,
+    /// The key patterns to guard. `Some` if the data is in Redis, in which case `database_type` has no meaning.
+    pub redis_keys: Option<Vec<String>>,
     pub writer_role: Option<String>,
     pub shared_with: Vec<String>,
     pub accepted_by: Option<String>,
@@ -176,6 +176,7 @@ impl Choices {
             Flag::Image => self.image = value,
             Flag::WriterRole => self.writer_role = value,
             Flag::AcceptedBy => self.accepted_by = value,
+            Flag::Keys => self.redis_keys = Some(text.split(',').map(|key| key.trim().to_owned()).collect()),
             Flag::Table => self.tables = text.split(',').map(|table| table.trim().to_owned()).collect(),
         }
         Ok(())

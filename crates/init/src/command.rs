@@ -1,7 +1,7 @@
 //! Fences a workload without an election: its command runs under `fencedlock run`, and a guard in its
 //! database checks the claim.
 
-use fencedlock_core::api::GuardMode;
+use fencedlock_core::api::{GuardMode, kinds::WriteBoundarySpecExt};
 use fencedlock_store::catalogue::Catalogue;
 
 use super::{
@@ -11,8 +11,8 @@ use super::{
     facts::WorkloadFacts,
     lock::{PlannedLock, add_apply_step},
     output::GeneratedFiles,
-    patch, rbac, schedule,
-    tables::propose,
+    patch, rbac, redis, schedule,
+    tables::{Proposal, propose},
 };
 
 const PATCH: &str = "workload-patch.yaml";
@@ -61,6 +61,7 @@ pub(crate) fn plan(
     if has_boundary {
         if needs_patch
             && choices.run_flag.is_none()
+            && choices.redis_keys.is_none()
             && facts.pod_spec().to_string().contains("jdbc:postgresql:")
         {
             return Err(InitError::Invalid(format!(
@@ -69,15 +70,7 @@ pub(crate) fn plan(
             )));
         }
         let secret = choices.secret.as_deref().unwrap_or(&own_name);
-        let planned = Boundary {
-            name: &boundary,
-            secret,
-            mode: GuardMode::Observe,
-            claim_interval: schedule::expected_claim_interval(&facts.workload),
-            proposal: &propose(catalogue, choices)?,
-        };
-        boundary_lines = database::plan(&lock, &planned, catalogue, choices, &mut output)?;
-        output.notes.push(choices.database_type.dialect().claim_delivery.to_owned());
+        boundary_lines = plan_boundary(facts, &lock, (&boundary, secret), catalogue, choices, &mut output)?;
         permissions.push_str("---\n");
         permissions.push_str(&rbac::secret_reader(
             &lock,
@@ -100,14 +93,70 @@ pub(crate) fn plan(
         add_patch_step(facts, choices, &mut output);
     }
     if has_boundary {
-        lock.add_enforce_steps(
-            &boundary,
-            "Let every application that writes the tables run",
-            choices,
-            &mut output,
-        );
+        let trial = if choices.redis_keys.is_some() {
+            "Find out which applications use the users that can write the keys"
+        } else {
+            "Let every application that writes the tables run"
+        };
+        lock.add_enforce_steps(&boundary, trial, choices, &mut output);
     }
     Ok(output)
+}
+
+/// Adds the boundary's files, notes and first step to `output`, and returns its lines.
+fn plan_boundary(
+    facts: &WorkloadFacts,
+    lock: &PlannedLock<'_>,
+    (name, secret): (&str, &str),
+    catalogue: Option<&Catalogue>,
+    choices: &Choices,
+    output: &mut GeneratedFiles,
+) -> Result<Vec<String>, InitError> {
+    if let Some(keys) = &choices.redis_keys {
+        return redis::plan(lock, (name, secret), keys, catalogue, choices, output);
+    }
+    let mut proposal = propose(catalogue, choices)?;
+    if choices.tables.is_empty() {
+        leave_to_other_locks(facts, choices, &mut proposal, output)?;
+    }
+    let claim_interval = schedule::expected_claim_interval(&facts.workload);
+    let planned = Boundary { name, secret, mode: GuardMode::Observe, claim_interval, proposal: &proposal };
+    let lines = database::plan(lock, &planned, catalogue, choices, output)?;
+    output.notes.push(choices.database_type.dialect().claim_delivery.to_owned());
+    Ok(lines)
+}
+
+/// Leaves out the tables that only the owner of another lock with the same writer may write.
+fn leave_to_other_locks(
+    facts: &WorkloadFacts,
+    choices: &Choices,
+    proposal: &mut Proposal,
+    output: &mut GeneratedFiles,
+) -> Result<(), InitError> {
+    let of_type = facts.boundaries.iter().filter(|spec| spec.type_ == choices.database_type.boundary_type());
+    let others = of_type
+        .filter_map(WriteBoundarySpecExt::sql_tables)
+        .filter(|sql| sql.writers.contains(&proposal.writer));
+    let mut taken = Vec::new();
+    for table in others.flat_map(|sql| sql.exclusive) {
+        if proposal.tables.remove(&(table.schema.clone(), table.name.clone())) {
+            taken.push(format!("{}.{}", table.schema, table.name));
+        }
+    }
+    if proposal.tables.is_empty() {
+        return Err(InitError::Invalid(format!(
+            "other locks guard every table that role {:?} may write: give this workload a role of its own, or move its \
+             tables from their boundaries. If they are in another database, pass --table",
+            proposal.writer
+        )));
+    }
+    output.notes.extend((!taken.is_empty()).then(|| {
+        format!(
+            "These tables are left out, because only the owner of another lock may write them: {}.",
+            taken.join(", ")
+        )
+    }));
+    Ok(())
 }
 
 /// The name of the lock under which the workload already runs.

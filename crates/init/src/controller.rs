@@ -23,10 +23,10 @@ pub(crate) fn plan(
     lease: &str,
 ) -> Result<GeneratedFiles, InitError> {
     let id = &facts.id;
-    if !choices.tables.is_empty() || choices.writer_role.is_some() {
+    if !choices.tables.is_empty() || choices.writer_role.is_some() || choices.redis_keys.is_some() {
         return Err(InitError::Invalid(format!(
             "{id} elects a leader, so its API writes are fenced, and it sends no claim to a database: remove \
-             --table and --writer-role, or pass --wrap"
+             --table, --keys and --writer-role, or pass --wrap"
         )));
     }
     let lock = PlannedLock::new(choices, namespace, lease, Some(lease))?;

@@ -29,6 +29,8 @@ use super::{
 /// The lines of database.sh that are filled in.
 const SCRIPT_SETTINGS: &str = "namespace=NAMESPACE secret=SECRET role=ROLE\nkube() { kubectl";
 
+pub(crate) const CHECK_NOTE: &str = "After database.sh, fencedlock check --filename manifests lists what is still wrong, and changes nothing.";
+
 /// The time for which a generated risk acceptance is valid.
 const ACCEPTANCE_PERIOD: SignedDuration = SignedDuration::from_hours(365 * 24);
 
@@ -76,14 +78,12 @@ pub(crate) fn plan(
     if let Some(team) = choices.accepted_by.as_ref().filter(|_| admits_unclaimed_writes) {
         lines.extend(acceptance_lines(team, proposal, choices));
     }
-    let settings =
-        format!("namespace={} secret={secret} role={role}\nkube() {{ {}", lock.namespace, choices.kubectl());
     output.grants = match choices.database_type {
         DatabaseType::Postgres => grants::postgres(role, proposal, catalogue),
         DatabaseType::MySql => grants::mysql(&sql),
     };
     output.files.push(("roles.sql", sql));
-    output.files.push(("database.sh", dialect.script.replacen(SCRIPT_SETTINGS, &settings, 1)));
+    output.files.push(("database.sh", script(dialect.script, lock, secret, choices)));
     if proposal.has_triggers() {
         output.notes.extend(trigger_notes(proposal));
         output.notes.extend(admits_unclaimed_writes.then(|| one_role_note(&proposal.writer, choices)));
@@ -99,6 +99,7 @@ pub(crate) fn plan(
         output.notes.extend(transaction_notes(proposal));
     }
     output.notes.extend(catalogue.and_then(|catalogue| bypasses::demotion(catalogue, role, dialect)));
+    output.notes.push(CHECK_NOTE.to_owned());
     output.step(
         format!(
             "As the database's administrator, with {}: apply roles.sql, and store the operator's login in a Secret.",
@@ -109,19 +110,41 @@ pub(crate) fn plan(
     Ok(lines)
 }
 
+/// Fills in a template of database.sh. The names must have passed [`check_script_names`].
+pub(crate) fn script(template: &str, lock: &PlannedLock<'_>, secret: &str, choices: &Choices) -> String {
+    let settings = format!(
+        "namespace={} secret={secret} role={}\nkube() {{ {}",
+        lock.namespace,
+        choices.operator_role,
+        choices.kubectl()
+    );
+    template.replacen("@known_password@\n", include_str!("known_password.sh"), 1).replacen(
+        SCRIPT_SETTINGS,
+        &settings,
+        1,
+    )
+}
+
 /// Rejects names that are unsafe in the generated shell script or in a connection URL.
-fn check_names(secret: &str, role: &str, proposal: &Proposal, dialect: &Dialect) -> Result<(), InitError> {
+pub(crate) fn check_script_names(secret: &str, role: &str, max_length: usize) -> Result<(), InitError> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let problem = if !is_dns_subdomain(secret) {
         "--secret: use only a-z, 0-9, '-' and '.'".to_owned()
-    } else if !(1..=dialect.max_operator_name).contains(&role.len()) || !role.bytes().all(is_plain) {
-        format!("--operator-role: use 1 to {} of a-z, 0-9 and '_'", dialect.max_operator_name)
-    } else if proposal.writer == role || proposal.shared_with.contains(role) {
-        "--operator-role: an application writes as this role: choose another name".to_owned()
+    } else if !(1..=max_length).contains(&role.len()) || !role.bytes().all(is_plain) {
+        format!("--operator-role: use 1 to {max_length} of a-z, 0-9 and '_'")
     } else {
         return Ok(());
     };
     Err(InitError::Invalid(problem))
+}
+
+fn check_names(secret: &str, role: &str, proposal: &Proposal, dialect: &Dialect) -> Result<(), InitError> {
+    check_script_names(secret, role, dialect.max_operator_name)?;
+    if proposal.writer == role || proposal.shared_with.contains(role) {
+        let problem = "--operator-role: an application writes as this role: choose another name";
+        return Err(InitError::Invalid(problem.to_owned()));
+    }
+    Ok(())
 }
 
 /// The lines that follow the boundary's type.

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Applies roles.sql. If that creates the operator's role, also gives it a random password, which is stored only in a Secret.
+# Applies roles.sql, and stores the operator's login in a Secret. A new role gets a random password. That of an existing one is copied from
+# the Secret of another workload.
 #
 # usage: FENCEDLOCK_DATABASE_URL=ADMINISTRATOR_URL sh database.sh HOST:PORT [CA_FILE]
 #
@@ -10,6 +11,7 @@ namespace=NAMESPACE secret=SECRET role=ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
 sql() { psql --no-psqlrc --quiet --tuples-only --no-align --set ON_ERROR_STOP=1 --dbname "$administrator" "$@"; }
 die() { echo "database.sh: $*" >&2; exit 1; }
+@known_password@
 
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
@@ -21,25 +23,29 @@ has_role=$(sql --command "select 1 from pg_roles where rolname = '$role'")
 # Other boundaries may depend on the password of an existing role.
 if [ -n "$has_role" ]; then
   sql --file "$roles"
-  [ -n "$has_secret" ] ||
-    die "roles.sql is applied. Role $role existed, so its password is unchanged: store its URL in the key url of Secret $namespace/$secret"
-  echo "Applied roles.sql. Secret $namespace/$secret exists, and is unchanged."
-  exit
+  if [ -n "$has_secret" ]; then
+    echo "Applied roles.sql. Secret $namespace/$secret exists, and is unchanged."
+    exit
+  fi
+  password=$(known_password 'postgres[ql]*')
+  [ -n "$password" ] || die "roles.sql is applied. Role $role existed, so its password is unchanged: $no_password"
+else
+  [ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no role $role: delete the Secret, or check the URL"
+  password=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
+  [ ${#password} = 48 ] || die "no password could be generated"
 fi
-[ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no role $role: delete the Secret, or check the URL"
-
-password=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
-[ ${#password} = 48 ] || die "no password could be generated"
 database=$(sql --command "select case when name ~ '^[a-zA-Z0-9_-]+\$' then name
   else regexp_replace(encode(convert_to(name, 'UTF8'), 'hex'), '(..)', '%\\1', 'g') end from text(current_database()) name")
 if [ -n "$ca_file" ]; then mode=verify-full; else mode=${PGSSLMODE:-require}; fi
 [ -n "$ca_file${PGSSLMODE:-}" ] || [ "$(sql --command 'show ssl')" = on ] ||
-  die "this server has no TLS, so nothing was changed: run again with PGSSLMODE=disable, or with PGSSLMODE=require if a proxy adds TLS"
+  die "this server has no TLS, so no login was stored: run again with PGSSLMODE=disable, or with PGSSLMODE=require if a proxy adds TLS"
 create_secret() {
   printf %s "postgresql://$role:$password@$address/$database?sslmode=$mode" |
     kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
 }
 
-create_secret --dry-run=server > /dev/null
-{ cat "$roles" && echo "alter role \"$role\" password '$password';"; } | sql --single-transaction --file -
+if [ -z "$has_role" ]; then
+  create_secret --dry-run=server > /dev/null
+  { cat "$roles" && echo "alter role \"$role\" password '$password';"; } | sql --single-transaction --file -
+fi
 create_secret

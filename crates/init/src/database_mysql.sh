@@ -1,5 +1,6 @@
 #!/bin/sh
 # Creates the operator's user with a random password, which is stored only in a Secret, and applies roles.sql. It can be repeated.
+# The password of an existing user is copied from the Secret of another workload.
 #
 # usage: MYSQL_CLIENT='mysql --defaults-extra-file=admin.cnf' sh database.sh HOST:PORT [CA_FILE]
 #
@@ -10,6 +11,7 @@ namespace=NAMESPACE secret=SECRET role=ROLE
 kube() { kubectl --namespace "$namespace" "$@"; }
 sql() { $client --batch --default-character-set=utf8mb4 "$@"; }
 die() { echo "database.sh: $*" >&2; exit 1; }
+@known_password@
 
 address=${1:?name the primary as HOST:PORT}
 ca_file=${2:-}
@@ -18,11 +20,16 @@ has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
 has_user=$(sql --execute "select 1 from mysql.user where user = '$role' and host = '%'")
 
 # Other boundaries may depend on the password of an existing user.
+password=
 if [ -z "$has_user" ]; then
   [ -z "$has_secret" ] || die "Secret $namespace/$secret exists, but this server has no user $role@%: delete the Secret, or check MYSQL_CLIENT"
   # The prefix satisfies password policies.
   password=Aa1-$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
   [ ${#password} = 52 ] || die "no password could be generated"
+elif [ -z "$has_secret" ]; then
+  password=$(known_password 'm[a-z]*')
+fi
+if [ -n "$password" ]; then
   if [ -n "$ca_file" ]; then mode=VERIFY_IDENTITY; else mode=${MYSQL_SSL_MODE:-REQUIRED}; fi
   # MySQL 8.4 has no such variable, and always has TLS.
   case $ca_file${MYSQL_SSL_MODE:-},$(sql --skip-column-names --execute "show variables like 'have_ssl'") in
@@ -33,12 +40,11 @@ if [ -z "$has_user" ]; then
       kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
   }
   create_secret --dry-run=server > /dev/null
-  echo "create user '$role'@'%' identified by '$password';" | sql
+  [ -n "$has_user" ] || echo "create user '$role'@'%' identified by '$password';" | sql
   create_secret
   has_secret=yes
 fi
 
 sql < "$(dirname "$0")/roles.sql"
-[ -n "$has_secret" ] ||
-  die "roles.sql is applied. User $role existed, so its password is unchanged: store its URL in the key url of Secret $namespace/$secret, or run init again with --secret and the Secret of another boundary on this server"
+[ -n "$has_secret" ] || die "roles.sql is applied. User $role existed, so its password is unchanged: $no_password"
 echo "Applied roles.sql. The operator's login is in Secret $namespace/$secret."

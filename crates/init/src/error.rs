@@ -11,6 +11,7 @@ pub enum Flag {
     Image,
     WriterRole,
     Table,
+    Keys,
     AcceptedBy,
 }
 
@@ -25,6 +26,7 @@ impl Flag {
             Self::Image => "--image",
             Self::WriterRole => "--writer-role",
             Self::Table => "--table",
+            Self::Keys => "--keys",
             Self::AcceptedBy => "--accepted-by",
         }
     }

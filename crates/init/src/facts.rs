@@ -8,6 +8,7 @@ use fencedlock_audit::{
 };
 use fencedlock_catalog::findings::object::{ObjectId, SourceLocation};
 use fencedlock_core::{
+    api::WriteBoundarySpec,
     epoch::{Holder, HolderExt},
     util::text::{is_dns_label, is_dns_subdomain},
 };
@@ -38,6 +39,8 @@ pub struct WorkloadFacts {
     pub(super) held_leases: Vec<(String, String)>,
     /// The existing FencedLocks with their Leases, and the existing WriteBoundaries.
     pub(super) declared: Vec<(ObjectId, Option<String>)>,
+    /// The specs of the existing WriteBoundaries in its namespace.
+    pub(super) boundaries: Vec<WriteBoundarySpec>,
     pub(super) operator_image: Option<String>,
     /// The account and lock of each existing entry of the chart's `guard.writers`.
     pub(super) enrolments: Vec<[String; 2]>,
@@ -86,6 +89,10 @@ impl WorkloadFacts {
         };
         Ok(Self {
             is_autoscaled: values.iter().any(|value| scales_out(value, &id, &namespace)),
+            boundaries: of_kind(values, "WriteBoundary")
+                .filter(|value| read::object_id(value, &namespace).namespace == id.namespace)
+                .filter_map(|value| serde_json::from_value(value["spec"].clone()).ok())
+                .collect(),
             held_leases: held_leases(workload, values),
             operator_image: from_chart("Deployment").find_map(|operator| {
                 Some(operator.pointer("/spec/template/spec/containers/0/image")?.as_str()?.to_owned())

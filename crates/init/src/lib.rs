@@ -6,7 +6,7 @@
 //! code, which `source` finds; `framework` has the lines to add. `command` handles any other workload, with
 //! `patch`. The last two use `rbac` and `database`; `tables` and `exceptions` propose the tables and roles, and
 //! `schedule` how often claims are expected. `grants` and `bypasses` write parts of the checklist. `dialect`
-//! describes each type of database.
+//! describes each type of SQL database, and `redis` replaces `database` for keys in Redis.
 //!
 //! No prompt and no output may come in: they belong to the command.
 
@@ -28,6 +28,7 @@ mod output;
 mod patch;
 pub mod plan;
 mod rbac;
+mod redis;
 mod schedule;
 pub mod source;
 mod tables;

@@ -8,6 +8,7 @@ use fencedlock_audit::{
     },
     source::SiteDeclaration,
 };
+use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::LockClass,
     util::{
@@ -16,6 +17,7 @@ use fencedlock_core::{
     },
 };
 use fencedlock_rules::schema;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::{
     choices::Choices,
@@ -28,6 +30,8 @@ use super::{
 const FILE: &str = "manifests/lock.yaml";
 /// The maximum length of a lock's name. It leaves room for the suffixes of related objects.
 const MAX_NAME: usize = 240;
+/// How long the audit does not warn that a generated boundary is still in mode Observe.
+const TRIAL_PERIOD: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 /// The lines of a boundary's spec that make its deletion harmless.
 pub(super) const DELETION_POLICY: [&str; 2] = [
@@ -53,6 +57,7 @@ pub(crate) struct PlannedLock<'a> {
     pub source: Option<&'a SourceLock>,
     class: LockClass,
     purpose: Option<&'a str>,
+    now: Timestamp,
 }
 
 impl<'a> PlannedLock<'a> {
@@ -82,7 +87,15 @@ impl<'a> PlannedLock<'a> {
             return Err(Flag::Purpose
                 .ask("In one sentence for the on-call engineer: what would two instances corrupt?"));
         }
-        Ok(Self { namespace, name, lease: lease.unwrap_or(name), source: None, class, purpose })
+        Ok(Self {
+            namespace,
+            name,
+            lease: lease.unwrap_or(name),
+            source: None,
+            class,
+            purpose,
+            now: choices.now,
+        })
     }
 
     pub(super) const fn taken_in(self, source: &'a SourceLock) -> Self {
@@ -113,6 +126,17 @@ impl<'a> PlannedLock<'a> {
             |source| with_external_coordinator(&head, source),
         );
         text.extend(boundaries.iter().flat_map(|line| [line.as_str(), "\n"]));
+        let observes =
+            |document: &str| parse_value(document).is_some_and(|value| value["spec"]["mode"] == "Observe");
+        if text.split("\n---\n").any(observes) {
+            let until = self.now.checked_add(TRIAL_PERIOD).unwrap_or(self.now).strftime("%Y-%m-%d");
+            let annotation = format!("{}: \"until {until}: on trial in mode Observe\"", trial_annotation());
+            text = text.replacen(
+                "\nspec:\n",
+                &format!("\n    {annotation} # remove this with the switch\nspec:\n"),
+                1,
+            );
+        }
         text.split("\n---\n").try_for_each(|document| self.check(document, facts))?;
         output.files.insert(0, (FILE, text));
         Ok(())
@@ -158,14 +182,21 @@ impl<'a> PlannedLock<'a> {
         let namespace = self.namespace;
         output.step(format!("{trial}, and read the line \"Enforce:\"."), self.status_command(choices));
         output.step(
-            format!("Switch to mode Enforce, here and in {FILE}."),
+            format!("Switch to mode Enforce, and remove the annotation that quiets the audit, here and in {FILE}."),
             format!(
-                "{} patch writeboundary {boundary} --namespace {namespace} --type merge --patch \
-                 '{{\"spec\": {{\"mode\": \"Enforce\"}}}}'",
-                choices.kubectl()
+                "{kubectl} patch writeboundary {boundary} --namespace {namespace} --type merge --patch \
+                 '{{\"spec\": {{\"mode\": \"Enforce\"}}}}' && {kubectl} annotate fencedlock {} --namespace {namespace} {}-",
+                self.name,
+                trial_annotation(),
+                kubectl = choices.kubectl()
             ),
         );
     }
+}
+
+/// The annotation that suppresses the audit's warning about mode Observe.
+fn trial_annotation() -> String {
+    format!("{}{}", suppress::PREFIX, BOUNDARY_NOT_PROVEN.id)
 }
 
 /// Renders a lock that also declares the calls in the application's code.

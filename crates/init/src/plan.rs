@@ -9,6 +9,7 @@ use super::{
     error::{Flag, InitError},
     facts::WorkloadFacts,
     output::GeneratedFiles,
+    redis,
 };
 
 /// Returns the files to write, or the next question.
@@ -17,6 +18,7 @@ pub fn plan(
     catalogue: Option<&Catalogue>,
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
+    redis::require_command(facts, choices)?;
     let mut output = if let Some(source) = &facts.source {
         application::plan(facts, source, catalogue, choices)?
     } else if let Some((namespace, lease)) = election(facts, choices)? {

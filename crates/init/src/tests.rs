@@ -29,6 +29,7 @@ fn no_choices() -> Choices {
         database_type: DatabaseType::Postgres,
         triggers: false,
         tables: Vec::new(),
+        redis_keys: None,
         writer_role: None,
         shared_with: Vec::new(),
         accepted_by: None,

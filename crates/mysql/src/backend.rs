@@ -2,7 +2,9 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, WriteBoundary, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{
+    BoundarySpecAdditions, GuardMode, Problem, WriteBoundary, kinds::WriteBoundarySpecExt,
+};
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
@@ -15,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     audit::coverage::{self, Inventories},
     connection::{error::Result, server::Server, session::Session},
+    diagnosis::diagnose,
     examine::examine,
     guard::{
         activate, blockers,
@@ -256,6 +259,14 @@ impl Backend for MySql {
 
     fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
         self.run_activation(owner).map_ok(Handover::Finished).err_into().boxed()
+    }
+
+    fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
+        Box::pin(async {
+            let _turns = self.context.server.enter_examinations(Urgency::Urgent).await;
+            let has_keys = self.has_database_epochs.unwrap_or(!self.context.template.has_tables);
+            Ok(diagnose(&self.context.with_keys(has_keys)).await?)
+        })
     }
 
     fn open(&self) -> BoxFuture<'_, Result<(), StoreError>> {

@@ -210,7 +210,9 @@ impl Examiner<'_> {
                 ),
             ));
         }
-        check_users(self.context, &privileges, &session.login)?;
+        user_errors(self.context, &privileges, &session.login)
+            .into_iter()
+            .try_for_each(|(_, error)| Err(error))?;
         let audit = CatalogueFacts::read(session, spec, &self.installed, &privileges).await?;
         let findings = audit.evaluate();
         poll::record_findings(self.context, &findings);
@@ -416,9 +418,14 @@ fn no_claim_seen(template: &Template) -> Finding {
     Finding::limit(LimitName::NoClaimSeen, detail)
 }
 
-/// Fails if a declared user does not exist or cannot work with the guard.
-fn check_users(context: &Context, privileges: &Privileges, operator: &str) -> Result<()> {
+/// The declared users that do not exist or cannot work with the guard.
+pub(super) fn user_errors<'a>(
+    context: &'a Context,
+    privileges: &Privileges,
+    operator: &str,
+) -> Vec<(&'a str, StoreError)> {
     let spec = &context.spec;
+    let mut errors = Vec::new();
     let writers = spec.writer_users.iter().map(|user| ("writerUsers", user));
     let procedures = if context.template.is_checked() { &CHECKED_PROCEDURES[..] } else { &["take_key"] };
     for (field, user) in writers.chain(spec.shared_with.iter().map(|user| ("sharedWith", user))) {
@@ -441,9 +448,8 @@ fn check_users(context: &Context, privileges: &Privileges, operator: &str) -> Re
         } else {
             continue;
         };
-        return Err(StoreError::refused(format!("spec.mysql.{field}: user {user:?} {problem}"))
-            .with_fault(fault)
-            .into());
+        let error = StoreError::refused(format!("spec.mysql.{field}: user {user:?} {problem}"));
+        errors.push((user.as_str(), error.with_fault(fault)));
     }
-    Ok(())
+    errors
 }

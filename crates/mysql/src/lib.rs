@@ -4,7 +4,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `backend`, `examine` | the backend and its examination |
+//! | `backend`, `examine`, `diagnosis` | the backend, its examination, and the list of all that is wrong |
 //! | `factory`, `shared_state` | [`MySqlStore`], which the registry lists, and its state |
 //! | `connection` | connect to the primary |
 //! | `guard` | install, read, open and remove the guard, and move its fence |
@@ -22,6 +22,7 @@
 pub mod audit;
 pub mod backend;
 mod connection;
+mod diagnosis;
 mod examine;
 mod factory;
 mod guard;

@@ -31,11 +31,12 @@ use super::{
 /// MariaDB ignores the executable comment.
 const XA_PRIVILEGE: &str = "/*!80029 , xa_recover_admin */";
 /// The administrator of a managed service may not grant ALL.
-const SCHEMA_PRIVILEGES: &str =
+pub(crate) const SCHEMA_PRIVILEGES: &str =
     "select, insert, update, delete, create, drop, trigger, create routine, alter routine, execute";
 
 /// What the guard's role does in its schema. In MariaDB, the operator also creates routines while it has that role.
-const ROLE_PRIVILEGES: &str = "select, insert, update, trigger, create routine, alter routine, execute";
+pub(crate) const ROLE_PRIVILEGES: &str =
+    "select, insert, update, trigger, create routine, alter routine, execute";
 
 const TO_REMOVE: &str = "connect as an administrator or as the operator's user. The command needs TRIGGER on the \
                          guarded tables, and SELECT, UPDATE, DELETE, DROP and ALTER ROUTINE on fencedlock.*";
@@ -203,16 +204,16 @@ fn describe_removed(template: &Template, removed: &Removed) -> String {
 }
 
 /// Splits `user@host`. The host defaults to `%`.
-fn split(account: &str) -> (&str, &str) {
+pub(crate) fn split(account: &str) -> (&str, &str) {
     account.rsplit_once('@').unwrap_or((account, "%"))
 }
 
-fn account((user, host): (&str, &str)) -> String {
+pub(crate) fn account((user, host): (&str, &str)) -> String {
     format!("{}@{}", identifier(user), identifier(host))
 }
 
 /// All tables of a schema. In a grant, its name is a pattern.
-fn whole_schema(schema: &str) -> String {
+pub(crate) fn whole_schema(schema: &str) -> String {
     format!("{}.*", identifier(&schema.replace('_', "\\_").replace('%', "\\%")))
 }
 

@@ -69,5 +69,6 @@ fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {
         target: target(table),
         parents: parents().map(target).collect(),
         guard_ids: by_name.chain(list("triggers").map(GuardId::trigger)).collect(),
+        guard_plan: None,
     }
 }

@@ -18,8 +18,8 @@ use futures::FutureExt;
 use kube::ResourceExt;
 
 use super::{
-    BoundaryRef, Conditional, Database, Databases, Postgres, coverage, manual_guard::PostgresManualGuard,
-    trigger, worker,
+    BoundaryRef, Conditional, Database, Databases, Postgres, coverage, guard_plans,
+    manual_guard::PostgresManualGuard, trigger, worker,
 };
 
 /// The store of the boundaries of type Postgres.
@@ -90,10 +90,16 @@ impl Store for PostgresStore {
         let (_, database) = self.database(context, boundary)?;
         let store_id = boundary.spec.store_id(&spec.connection);
         let trigger = trigger(&namespace, &boundary.name_any(), &boundary.spec.lock_ref.name);
+        let whole_spec = boundary.spec.clone();
         let read = |_| {
             let requested = tokio::time::Instant::now();
-            async move { coverage::read(&database, requested, (&namespace, &store_id), &spec.writer_roles).await }
-                .boxed()
+            async move {
+                let mut permissions =
+                    coverage::read(&database, requested, (&namespace, &store_id), &spec.writer_roles).await?;
+                guard_plans::add(&database, &namespace, &whole_spec, &mut permissions).await;
+                Ok(permissions)
+            }
+            .boxed()
         };
         Some(PermissionReader {
             guard_ids: vec![GuardId::trigger(&trigger)],

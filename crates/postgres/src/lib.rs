@@ -27,6 +27,7 @@ mod coverage;
 mod database;
 mod factory;
 mod guard;
+mod guard_plans;
 pub mod ledger;
 mod managed;
 pub mod manual_guard;

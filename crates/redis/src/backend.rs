@@ -3,14 +3,14 @@
 use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::{
-    api::{ConnectionSpec, GuardMode, RedisBoundary},
+    api::{ConnectionSpec, GuardMode, Problem, RedisBoundary},
     epoch::{Epoch, Holder, password_hash},
     util::text::shorten,
 };
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Fence, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    proof::examination::KeepPartial, replication::ReplicationLog, unqueued,
+    proof::examination::KeepPartial, replication::ReplicationLog, resolve::ChannelBinding, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use kube::{Api, Client};
@@ -22,6 +22,7 @@ use super::{
         cluster,
         error::RedisFailure,
         server::{RedisServer, RedisSession, Topology, args},
+        settings,
     },
     guard::{
         activate,
@@ -199,6 +200,14 @@ impl Redis {
         let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
         let users = bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await?;
         Ok((users, append_only::risk(session, &info, &commands).await?))
+    }
+
+    /// The operator's user, unless that is `default`. Without a password, the name in a URL may be a misplaced password.
+    pub(super) async fn login(&self) -> Option<String> {
+        let info =
+            settings::connection_info(self.access.resolve(ChannelBinding::Unsupported).await.ok()?).ok()?;
+        let login = info.redis_settings();
+        login.password().and(login.username()).filter(|user| *user != "default").map(str::to_owned)
     }
 
     pub(super) async fn connect(&self) -> Result<(Primary, RedisSession), RedisFailure> {
@@ -385,6 +394,10 @@ pub(super) fn fence(state: &FenceState) -> Option<Fence> {
 impl Backend for Redis {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
         self.observe_fence().err_into().boxed()
+    }
+
+    fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
+        self.run_diagnosis().err_into().boxed()
     }
 
     /// Removing the guard also removes its fence.

@@ -19,7 +19,7 @@ use fencedlock_store::{
 use redis::Value;
 
 use super::{
-    audit::bypass,
+    audit::{bypass, fixes},
     backend::{Primary, Redis, admitted, fence},
     connection::{
         connections::Connections,
@@ -67,7 +67,7 @@ impl Redis {
             ),
         );
         if let Some(error) = session.user_management_error().await? {
-            examination.findings.push(cannot_enforce(&error));
+            examination.findings.push(self.cannot_enforce(&error).await);
             // No grant waits for this boundary in mode Observe, so report the lock's owner as its fence.
             let owner = request.owner.as_ref().filter(|_| self.mode == GuardMode::Observe);
             examination.fence = owner.map(|owner| Fence { epoch: owner.epoch, holder: owner.holder.clone() });
@@ -91,7 +91,21 @@ impl Redis {
         }
     }
 
-    fn exempt_users(&self) -> BTreeSet<&str> {
+    /// The limit of a server on which the operator may not manage users.
+    pub(super) async fn cannot_enforce(&self, error: &str) -> Finding {
+        let detail = format!(
+            "the operator may not create users on this server ({}). On your own server, grant the permissions \
+             from fencedlock guard print. On a managed service fencedlock cannot install its guard: set mode: \
+             Observe, so that no owner waits, and accept the limit",
+            shorten(error, 120)
+        );
+        let rules: Vec<_> = fixes::operator_rules().collect();
+        let grant = self.login().await.map(|user| fixes::grant(&user, &rules)).unwrap_or_default();
+        Finding::limit(LimitName::CannotEnforce, detail)
+            .with_removal(grant, "A managed service refuses this. On your own server, run it on every node.")
+    }
+
+    pub(super) fn exempt_users(&self) -> BTreeSet<&str> {
         self.spec.exempt_users.iter().map(|exempt| exempt.user.as_str()).collect()
     }
 
@@ -126,6 +140,9 @@ impl Redis {
             .findings
             .add_notes(bypass::default_user_limit(&users, &exempt).map(|limit| limit.message));
         examination.findings.add_notes(store.notes());
+        // Workers log in as one of these users until the switch, so mode Observe only lists them.
+        let (bypasses, _) = bypass::findings(&users, &exempt);
+        examination.findings.extend(bypasses.into_iter().filter_map(Finding::into_advisory));
         users.retain(|user| !user.keys.is_empty() && !exempt.contains(user.name.as_str()));
         let connections = Connections::list(session).await?;
         examination.last_refused = users.split_first().map(|(user, others)| {
@@ -355,16 +372,6 @@ async fn read_fence(
     let state = activate::watch_fence(session, guard, owner.map(|owner| owner.epoch.get())).await?;
     activate::unwatch(session).await?;
     Ok(state)
-}
-
-fn cannot_enforce(error: &str) -> Finding {
-    let detail = format!(
-        "the operator may not create users on this server ({}). On your own server, grant the permissions \
-         from fencedlock guard print. On a managed service fencedlock cannot install its guard: set mode: \
-         Observe, so that no owner waits, and accept the limit",
-        shorten(error, 120)
-    );
-    Finding::limit(LimitName::CannotEnforce, detail)
 }
 
 /// Redis does not count writes by user, so the entry has no count and no time.

@@ -6,6 +6,7 @@
 //! | modules | purpose |
 //! |---|---|
 //! | `backend`, `examine`, `poll` | the backend, its examination and its poller |
+//! | `diagnosis` | the list of all that is wrong, which changes nothing |
 //! | `template` | the definition of the guard |
 //! | `shared_state` | the state that all boundaries share |
 //! | `factory` | [`RedisStore`], which the registry lists |
@@ -21,6 +22,7 @@
 mod audit;
 pub mod backend;
 mod connection;
+mod diagnosis;
 mod examine;
 mod factory;
 mod guard;
@@ -33,6 +35,7 @@ mod template;
 pub mod worker;
 
 pub use backend::{Redis, RedisBoundaryRef};
+pub use diagnosis::catalogue;
 pub use factory::RedisStore;
 pub use shared_state::SharedState;
 pub use template::{OPERATOR, Template};

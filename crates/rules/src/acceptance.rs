@@ -3,6 +3,8 @@
 use fencedlock_core::api::{LimitName, RiskAcceptance, WriteBoundarySpec};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
+use crate::placeholders;
+
 /// Whether an unexpired risk acceptance covers the limit.
 pub fn is_accepted(spec: &WriteBoundarySpec, limit: LimitName, now: Timestamp) -> bool {
     matches!(acceptance(spec, limit, now), Acceptance::Valid(_))
@@ -55,7 +57,7 @@ pub enum Acceptance<'a> {
 
 pub fn acceptance(spec: &WriteBoundarySpec, limit: LimitName, now: Timestamp) -> Acceptance<'_> {
     let is_acceptable = limit != LimitName::NoClaimSeen;
-    match spec.risk_acceptance.as_ref().filter(|a| is_acceptable && a.covers.contains(&limit)) {
+    match placeholders::complete_acceptance(spec).filter(|a| is_acceptable && a.covers.contains(&limit)) {
         None => Acceptance::None,
         Some(a) if a.expires.0 <= now => Acceptance::Expired(a),
         Some(a) => Acceptance::Valid(a),

@@ -20,6 +20,7 @@ use super::{
     acceptance::{Acceptance, acceptance},
     coverage,
     finding::{Findings, Reason},
+    placeholders,
     schema::FieldError,
     service_account, transactions,
 };
@@ -112,6 +113,7 @@ pub(crate) fn evaluate_evidence(facts: &BoundaryVerdictInput<'_>) -> BoundaryEva
     violated(facts.spec, findings)
         .or_else(cannot)
         .or_else(|| unproven(facts, seen))
+        .or_else(|| unexplained_exemption(facts.spec))
         .or_else(|| uncovered(facts, findings))
         .unwrap_or_else(|| proven(facts, seen))
 }
@@ -188,6 +190,12 @@ pub fn with_predicted_limits(
         },
         _ => evaluation,
     }
+}
+
+/// The stores' audits honour every exemption, so a placeholder in one takes effect here.
+fn unexplained_exemption(spec: &WriteBoundarySpec) -> Option<BoundaryEvaluation> {
+    let message = placeholders::in_exemptions(spec).first()?.to_string();
+    Some(BoundaryEvaluation::new(BoundaryVerdict::Unproven, reason::PLACEHOLDER_FOUND, message))
 }
 
 /// The verdict for `WritesNotCovered`. It comes last, because a fault of the guard itself is more urgent.

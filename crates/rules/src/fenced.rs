@@ -116,6 +116,7 @@ pub fn boundary(
             | reason::INCONCLUSIVE
             | reason::DRAINING
             | reason::BYPASS_FOUND
+            | reason::PLACEHOLDER_FOUND
     );
     let may_still_refuse = lacks_proof
         && guard.verdict == BoundaryVerdict::Unproven

@@ -5,7 +5,7 @@
 
 use fencedlock_core::{
     api::{
-        Fix, FixExt, LimitName, Problem, ProblemExt,
+        Fix, FixExt, LimitName, LimitNameExt, Problem, ProblemExt,
         conditions::{MAX_MESSAGE, reason},
     },
     util::text::and_more,
@@ -156,6 +156,14 @@ impl Finding {
     #[must_use]
     pub fn with_fix(self, fix: Option<Fix>) -> Self {
         Self { fix, ..self }
+    }
+
+    /// Adds statements that remove a limit, but can stop an application. Accepting the limit stays the alternative.
+    #[must_use]
+    pub fn with_removal(self, statements: Vec<String>, caution: &'static str) -> Self {
+        let Some(mut fix) = Fix::sql(statements) else { return self };
+        fix.spec = self.limit_name().and_then(|name| acceptance_of(&[name])?.spec);
+        self.with_fix(Some(fix.with_caution(caution)))
     }
 
     /// The same entry of `status.problems`, without an effect on the verdict. A note becomes nothing.
@@ -320,6 +328,17 @@ impl Findings {
         };
         let bypasses = self.all(&Reason::WriterBypass).chain(self.all(&Reason::Bypass));
         bypasses.chain(self.iter().filter(is_listed)).filter_map(Finding::problem).collect()
+    }
+
+    /// The result of a diagnosis: every finding that is a problem unless the spec accepts it.
+    pub fn diagnosis(&self) -> Vec<Problem> {
+        let mut problems = self.problems();
+        for finding in self.iter().filter(|finding| finding.limit_name().is_none_or(LimitName::blocks)) {
+            let fix = finding.fix.clone().or_else(|| acceptance_of(&[finding.limit_name()?]));
+            let problem = finding.problem().map(|problem| problem.with_fix(fix));
+            problems.extend(problem.filter(|problem| !problems.contains(problem)));
+        }
+        problems
     }
 }
 

@@ -21,6 +21,7 @@ pub mod ledger;
 pub mod lock;
 pub mod owner;
 mod patterns;
+pub mod placeholders;
 pub mod problems;
 pub mod rbac;
 pub mod readiness;
@@ -30,8 +31,10 @@ pub mod recorded_findings;
 pub mod schema;
 pub mod service_account;
 mod setup_fault;
+pub mod spec_changes;
 pub mod statement;
 pub mod transactions;
 pub mod trial;
+pub mod typos;
 
 pub use setup_fault::SetupFault;

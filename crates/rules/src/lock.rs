@@ -350,6 +350,7 @@ const UNPROVEN_ORDER: &[&str] = &[
     reason::INCONCLUSIVE,
     reason::NOT_ACTIVATED,
     reason::BYPASS_FOUND,
+    reason::PLACEHOLDER_FOUND,
     reason::FENCE_NOT_DURABLE,
     reason::NO_CLAIM_SEEN,
     reason::LIMIT_NOT_ACCEPTED,

@@ -161,7 +161,8 @@ pub trait Backend: Send + Sync + fmt::Debug {
     }
 
     /// Lists everything that is wrong with the store's set-up, after an examination that stopped at the first
-    /// missing privilege, role or table. Changes nothing, and does not affect the verdict.
+    /// missing privilege, role or table, or before a boundary is applied. It includes the limits that the spec
+    /// accepts. Changes nothing, and does not affect the verdict.
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
         Box::pin(async { Ok(Vec::new()) })
     }

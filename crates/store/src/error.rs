@@ -3,6 +3,7 @@
 
 use std::{error::Error, fmt, io, sync::Arc, time::Duration};
 
+use fencedlock_core::api::{Fix, Problem, ProblemExt};
 use fencedlock_rules::SetupFault;
 use rustls::CertificateError;
 
@@ -23,6 +24,7 @@ pub struct Cause {
     message: String,
     fault: Option<SetupFault>,
     code: Option<Box<str>>,
+    fix: Option<Box<Fix>>,
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
@@ -48,6 +50,17 @@ impl StoreError {
     #[must_use]
     pub fn with_code(self, code: impl Into<Box<str>>) -> Self {
         self.map_cause(|cause| Cause { code: Some(code.into()), ..cause })
+    }
+
+    #[must_use]
+    pub fn with_fix(self, fix: Option<Fix>) -> Self {
+        self.map_cause(|cause| Cause { fix: fix.map(Box::new), ..cause })
+    }
+
+    /// The entry of `status.problems`, if the error has a fault and a fix of its own.
+    pub fn problem(&self) -> Option<Problem> {
+        let fix = self.cause()?.fix.as_deref()?;
+        Some(Problem::new(self.fault()?.reason(), self.to_string()).with_fix(Some(fix.clone())))
     }
 
     /// Takes the fault and the code of the error that this one quotes.
@@ -113,7 +126,7 @@ impl Cause {
 
 impl From<String> for Cause {
     fn from(message: String) -> Self {
-        Self { message, fault: None, code: None, source: None }
+        Self { message, fault: None, code: None, fix: None, source: None }
     }
 }
 

@@ -5,8 +5,11 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use fencedlock_core::api::{ConnectionSpec, ConnectionTls, TlsMode};
-use fencedlock_rules::SetupFault;
+use fencedlock_core::{
+    api::{ConnectionSpec, ConnectionTls, Fix, FixExt, TlsMode},
+    util::text::examples,
+};
+use fencedlock_rules::{SetupFault, spec_changes::pointer, typos};
 use k8s_openapi::ByteString;
 
 use super::{error::StoreError, public_roots};
@@ -311,10 +314,26 @@ impl SecretData {
         let invalid = |reason: &str| {
             StoreError::setup(SetupFault::SecretKeyMissing, format!("{} {reason}", self.label(field, key)))
         };
-        let value =
-            self.data.get(key).ok_or_else(|| invalid("does not exist: add it, or correct the key"))?;
+        let value = self.data.get(key).ok_or_else(|| self.missing_key(field, key))?;
         let text = std::str::from_utf8(&value.0).map_err(|_| invalid("is not valid UTF-8"))?;
         if text.trim().is_empty() { Err(invalid("is empty")) } else { Ok(text) }
+    }
+
+    /// Names the keys that exist, and corrects the field to the nearest one.
+    fn missing_key(&self, field: &str, key: &str) -> StoreError {
+        let keys: Vec<_> = self.data.keys().map(String::as_str).collect();
+        let nearest = typos::nearest(key, keys.iter().copied());
+        let existing = match nearest {
+            Some(nearest) => typos::hint(nearest),
+            None if keys.is_empty() => String::new(),
+            None => format!(". The Secret has {}", examples(&keys, keys.len(), 120)),
+        };
+        let path = pointer(field) + if field.ends_with("KeyRef") { "/key" } else { "" };
+        let fix = nearest.and_then(|nearest| Fix::correction(&[(path, key, nearest)]));
+        let message =
+            format!("{} does not exist: add it, or correct the key{existing}", self.label(field, key));
+        StoreError::setup(SetupFault::SecretKeyMissing, message)
+            .with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
     }
 
     /// Like [`Self::text`], for an optional field of `spec.connection`.

@@ -3,10 +3,14 @@
 use std::io::{self, Write};
 
 use fencedlock_core::util::text::{plural, printable};
+use fencedlock_init::NamespacedName;
+use k8s_openapi::jiff::Timestamp;
 
 use super::{
     findings::{self, CheckOutcome, CheckResult},
-    gather,
+    gather, manifests, report,
+    secrets::Address,
+    trial::Trial,
 };
 use crate::cli::{
     failure::{EXIT_ERROR, EXIT_PROBLEM_FOUND, Failure},
@@ -18,12 +22,29 @@ use crate::cli::{
 It changes nothing. It needs to read CRDs, Deployments, Leases and admission policies in the whole \
 cluster, and to create SubjectAccessReviews.
 
+With --filename, it reads the Secrets of the boundaries with your permissions, and logs in to their stores \
+as the operator would.
+
 Exit codes:
   0  no fault was found
   1  a fault was found
   2  a test could not run, or a usage error")]
 pub(crate) struct Args {
-    /// Test only the operators that run in this namespace or serve it (default: all)
+    /// Instead of the installation, try the locks and boundaries in this file or directory, or - for standard
+    /// input, before they are applied. Can be repeated
+    #[arg(long, short, value_name = "PATH")]
+    filename: Vec<String>,
+    /// Print the statements, commands and YAML that fix their problems. Applies nothing
+    #[arg(long, requires = "filename")]
+    fixes: bool,
+    /// Reach their store at this address instead, such as that of kubectl port-forward
+    #[arg(long, value_name = "HOST:PORT", requires = "filename")]
+    address: Option<Address>,
+    /// The ServiceAccount that must be able to read their Secrets (default: the installed operator's)
+    #[arg(long, value_name = "NAMESPACE/NAME", requires = "filename")]
+    operator: Option<NamespacedName>,
+    /// Test only the operators that run in this namespace or serve it (default: all). With --filename, the namespace
+    /// of objects that have none (default: the context's)
     #[arg(long, short, value_name = "NAME")]
     namespace: Option<String>,
     /// The kubeconfig context to use
@@ -32,7 +53,16 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<u8, Failure> {
-    let (client, _) = cluster::connect(args.context.as_ref(), None).await?;
+    let (client, namespace) = cluster::connect(args.context.as_ref(), args.namespace.as_ref()).await?;
+    if !args.filename.is_empty() {
+        let manifests = manifests::read(&args.filename, &namespace)?;
+        let (address, operator, now) = (args.address.as_ref(), args.operator.as_ref(), Timestamp::now());
+        let results =
+            Box::pin(Trial { client: &client, manifests: &manifests, address, operator, now }.run()).await?;
+        let text = if args.fixes { report::fixes(&results, now) } else { report::problems(&results) };
+        write!(io::stdout(), "{text}")?;
+        return Ok(report::exit_code(&results));
+    }
     let findings = findings::evaluate(&gather::gather(&client, args.namespace.as_ref()).await?);
     let mut out = io::stdout();
     for CheckResult { outcome, subject, message, details } in &findings {

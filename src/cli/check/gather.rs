@@ -47,19 +47,35 @@ pub(super) async fn gather(client: &Client, selected: Option<&String>) -> Result
 }
 
 async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<InstalledOperator>, String> {
-    let params = ListParams::default().labels("app.kubernetes.io/name=fencedlock");
-    let deployments = Api::<Deployment>::all(client.clone()).list(&params).await.map_err(|error| {
-        format!("the operator's Deployment cannot be read: {}", apiserver::error_message(&error))
-    })?;
     let mut releases = Vec::new();
-    for deployment in &deployments {
-        let home = deployment.namespace().unwrap_or_default();
-        let namespaces = namespace_list(variable(deployment, "FENCEDLOCK_NAMESPACES").unwrap_or_default());
+    for deployment in &deployments(client).await? {
+        let (home, namespaces) = (deployment.namespace().unwrap_or_default(), served_namespaces(deployment));
         if concerns(selected, &home, &namespaces) {
             releases.push(release(client, deployment, home, namespaces).await);
         }
     }
     Ok(releases)
+}
+
+/// The namespace and ServiceAccount of the operator that serves a namespace, if its Deployment can be read.
+pub(super) async fn operator_of(client: &Client, namespace: &str) -> Option<(String, String)> {
+    let deployment = deployments(client).await.ok()?.into_iter().find(|deployment| {
+        let served = served_namespaces(deployment);
+        served.is_empty() || served.iter().any(|name| name == namespace)
+    })?;
+    Some((deployment.namespace()?, deployment.spec?.template.spec?.service_account_name?))
+}
+
+fn served_namespaces(deployment: &Deployment) -> Vec<String> {
+    namespace_list(variable(deployment, "FENCEDLOCK_NAMESPACES").unwrap_or_default())
+}
+
+async fn deployments(client: &Client) -> Result<Vec<Deployment>, String> {
+    let params = ListParams::default().labels("app.kubernetes.io/name=fencedlock");
+    let deployments = Api::<Deployment>::all(client.clone()).list(&params).await.map_err(|error| {
+        format!("the operator's Deployment cannot be read: {}", apiserver::error_message(&error))
+    })?;
+    Ok(deployments.items)
 }
 
 async fn release(

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use fencedlock_client::apiserver::kubeconfig;
-use fencedlock_core::api::LockClass;
+use fencedlock_core::api::{BoundaryType, LockClass};
 use fencedlock_init::{Choices, DatabaseType, NamespacedName, WorkloadRef, parse_class, source::SourceRef};
 use k8s_openapi::jiff::Timestamp;
 
@@ -12,10 +12,31 @@ use crate::cli::support::{claim_delivery::ClaimDeliveryArgs, database::DatabaseA
 const COMMAND: &str = "Workloads without a leader election";
 const DATABASE: &str = "The database boundary";
 
+/// The values of `--database-type`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[value(rename_all = "verbatim")]
+pub(super) enum StoreType {
+    Postgres,
+    #[value(name = "MySQL", alias = "MariaDB")]
+    MySql,
+    #[value(alias = "Valkey")]
+    Redis,
+}
+
+impl StoreType {
+    pub(super) const fn boundary_type(self) -> BoundaryType {
+        match self {
+            Self::Postgres => BoundaryType::Postgres,
+            Self::MySql => BoundaryType::MySQL,
+            Self::Redis => BoundaryType::Redis,
+        }
+    }
+}
+
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 It changes nothing in the cluster or the database, and overwrites no file. On a terminal it asks for missing \
-values. With a PostgreSQL or MySQL URL in FENCEDLOCK_DATABASE_URL, it proposes tables and roles from the \
+values. With a PostgreSQL, MySQL or Redis URL in FENCEDLOCK_DATABASE_URL, it proposes tables and roles from the \
 catalogue.
 
 Examples:
@@ -57,7 +78,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "[NAMESPACE/]NAME", conflicts_with = "wrap")]
     lease: Option<NamespacedName>,
     /// Generate no WriteBoundary, for example because the workload writes to another kind of store
-    #[arg(long, conflicts_with_all = ["database_type", "table", "writer_role", "shared_with", "accepted_by", "secret"])]
+    #[arg(long, conflicts_with_all = ["database_type", "keys", "table", "writer_role", "shared_with", "accepted_by", "secret"])]
     no_boundary: bool,
     /// The operator's ServiceAccount
     #[arg(long, default_value = "fencedlock/fencedlock", value_name = "NAMESPACE/NAME")]
@@ -82,7 +103,7 @@ pub(crate) struct Args {
     /// The type of the boundary; MySQL includes MariaDB (default: that of FENCEDLOCK_DATABASE_URL, or with --source
     /// of the project's driver, or Postgres)
     #[arg(long, value_name = "TYPE", ignore_case = true, help_heading = DATABASE)]
-    pub(super) database_type: Option<DatabaseType>,
+    pub(super) database_type: Option<StoreType>,
     /// With --source, guard the tables with triggers, instead of letting the library check each transaction.
     /// --table and --shared-with imply this
     #[arg(long, requires = "source", help_heading = DATABASE)]
@@ -91,6 +112,10 @@ pub(crate) struct Args {
     /// may write)
     #[arg(long, value_name = "SCHEMA.NAME", value_delimiter = ',', help_heading = DATABASE)]
     table: Vec<String>,
+    /// For data in Redis, the key patterns to guard, separated by commas, such as ledger:*
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = DATABASE)]
+    #[arg(conflicts_with_all = ["table", "writer_role", "shared_with", "accepted_by"])]
+    pub(super) keys: Vec<String>,
     /// The role or user that the workload logs in as (default: the only one that may write)
     #[arg(long, value_name = "ROLE", help_heading = DATABASE)]
     writer_role: Option<String>,
@@ -101,7 +126,7 @@ pub(crate) struct Args {
     /// The team that accepts, for a year, that the writer role can also write without a claim
     #[arg(long, value_name = "TEAM", help_heading = DATABASE)]
     accepted_by: Option<String>,
-    /// The operator's PostgreSQL role or MySQL user
+    /// The operator's PostgreSQL role, or MySQL or Redis user
     #[arg(long, default_value = "fencedlock", value_name = "ROLE", help_heading = DATABASE)]
     operator_role: String,
     /// The Secret whose key url holds the operator's connection URL (default: LOCK-fencedlock)
@@ -127,6 +152,7 @@ impl Args {
             database_type,
             triggers: self.triggers || !self.table.is_empty() || !self.shared_with.is_empty(),
             tables: self.table.clone(),
+            redis_keys: None,
             writer_role: self.writer_role.clone(),
             shared_with: self.shared_with.clone(),
             accepted_by: self.accepted_by.clone(),

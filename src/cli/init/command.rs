@@ -2,12 +2,12 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use fencedlock_core::util::text::printable;
+use fencedlock_core::{api::BoundaryType, util::text::printable};
 use fencedlock_init::{Choices, DatabaseType, InitError, WorkloadFacts, gather, source};
 use fencedlock_registry::manual_guards;
 use fencedlock_store::catalogue::Catalogue;
 
-use super::args::Args;
+use super::args::{Args, StoreType};
 use crate::cli::{
     failure::{Failure, runtime},
     support::cluster,
@@ -16,11 +16,13 @@ use crate::cli::{
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     let source = args.source.as_ref().map(source::read).transpose()?;
     let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
-    let mut choices = args.choices(database_type(args)?.unwrap_or(by_default));
+    let store = store_type(args)?;
+    let mut choices = args.choices(store.and_then(DatabaseType::of).unwrap_or(by_default));
+    choices.redis_keys = (store == Some(BoundaryType::Redis)).then(|| args.keys.clone());
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
     facts.source = source;
-    let catalogue = runtime.block_on(read_catalogue(args, choices.database_type))?;
+    let catalogue = runtime.block_on(read_catalogue(args, &choices))?;
     let output = loop {
         match fencedlock_init::plan(&facts, catalogue.as_ref(), &choices) {
             Err(InitError::Missing { flag, question }) if io::stdin().is_terminal() => {
@@ -43,20 +45,25 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// The type that the URL or the flag names. They must agree.
-fn database_type(args: &Args) -> Result<Option<DatabaseType>, Failure> {
+/// The type that the URL or the flags name. They must agree.
+fn store_type(args: &Args) -> Result<Option<BoundaryType>, Failure> {
+    let of_keys = (!args.keys.is_empty()).then_some(BoundaryType::Redis);
+    let chosen = args.database_type.map(StoreType::boundary_type).or(of_keys);
+    if of_keys.is_some() && chosen != of_keys {
+        return Err(Failure::Other("--keys applies only to Redis: omit it, or --database-type".to_owned()));
+    }
     let Some(access) = args.database.optional() else {
-        return Ok(args.database_type);
+        return Ok(chosen);
     };
-    let Some(of_url) = manual_guards::type_of(&access).and_then(DatabaseType::of) else {
+    let Some(of_url) = manual_guards::type_of(&access) else {
         return Err(Failure::Other(
-            "FENCEDLOCK_DATABASE_URL: use a postgresql:// or mysql:// URL, or unset it".to_owned(),
+            "FENCEDLOCK_DATABASE_URL: use a postgresql://, mysql:// or redis:// URL, or unset it".to_owned(),
         ));
     };
-    if args.database_type.is_some_and(|chosen| chosen != of_url) {
+    if chosen.is_some_and(|chosen| chosen != of_url) {
+        let flag = if args.database_type.is_some() { "--database-type" } else { "--keys" };
         return Err(Failure::Other(format!(
-            "--database-type: FENCEDLOCK_DATABASE_URL is for {}: omit the flag, or change the variable",
-            of_url.boundary_type()
+            "{flag}: FENCEDLOCK_DATABASE_URL is for {of_url}: omit the flag, or change the variable"
         )));
     }
     Ok(Some(of_url))
@@ -73,16 +80,17 @@ async fn read_facts(args: &Args, choices: &Choices) -> Result<WorkloadFacts, Fai
     Ok(WorkloadFacts::new(&args.workload, namespace.unwrap_or("default"), namespace.is_some(), objects)?)
 }
 
-async fn read_catalogue(args: &Args, type_: DatabaseType) -> Result<Option<Catalogue>, Failure> {
+async fn read_catalogue(args: &Args, choices: &Choices) -> Result<Option<Catalogue>, Failure> {
     let Some(access) = args.database.optional() else { return Ok(None) };
-    let catalogue = match type_ {
+    let catalogue = match choices.database_type {
+        _ if choices.redis_keys.is_some() => fencedlock_redis::catalogue(&access).await,
         DatabaseType::Postgres => fencedlock_postgres::audit::catalogue::read(&access).await,
         DatabaseType::MySql => fencedlock_mysql::audit::catalogue::read(&access).await,
     };
     catalogue.map(Some).map_err(|error| {
         Failure::Other(format!(
             "FENCEDLOCK_DATABASE_URL: {error}. Correct it, or unset it and pass --database-type, --table and \
-             --writer-role"
+             --writer-role, or --keys"
         ))
     })
 }

@@ -4,6 +4,7 @@
 //! `listing` reads many, as `row`s for the `printer`.
 
 mod command;
+mod deletion;
 mod fixes;
 mod gather;
 mod listing;

@@ -5,7 +5,9 @@ use std::{fmt::Write as _, time::Duration};
 use fencedlock_core::{
     api::{
         Fenced, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt, Verdict,
-        conditions::reason, kinds::WriteBoundarySpecExt,
+        WriteBoundary,
+        conditions::reason,
+        kinds::{ObserveBehaviour, WriteBoundarySpecExt},
     },
     util::text::{age, printable},
 };
@@ -21,6 +23,11 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::gather::LockDetails;
+use crate::cli::support::fix_script::title;
+
+/// The caution of the switch to mode Enforce in a store that counts no writes.
+const UNCOUNTED: &str = "Every worker must run under fencedlock run, and be restarted after the switch. It can then \
+                         use no other keys than those of the boundary.";
 
 /// All problems of the lock and its boundaries. `status` is the lock's current one.
 pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Problem> {
@@ -32,9 +39,8 @@ pub(super) fn list(details: &LockDetails, status: &FencedLockStatus) -> Vec<Prob
                 let recorded = details.additions.get(&entry.name).map(|additions| &additions.status.problems);
                 inherited.extend(problems::current(boundary, recorded.map_or(&[], Vec::as_slice)));
             }
-            Some(_) => {}
-            // Without permission to read the boundary, the lock's own list has the most urgent ones.
-            None => {
+            // The boundary may not be read, or refers to another lock. The lock's own list has the most urgent ones.
+            _ => {
                 let recorded = details.lock.additions.status.problems.iter();
                 inherited.extend(recorded.filter(|problem| problem.boundary.as_ref() == name).cloned());
             }
@@ -70,13 +76,31 @@ pub(super) fn with_own_checks(
         let is_observing = |problem: &&mut Problem| {
             problem.reason == reason::OBSERVING && problem.boundary.as_ref() == Some(&name)
         };
-        if let (Readiness::Safe(_), Some(problem)) = (readiness, problems.iter_mut().find(is_observing)) {
+        let Some(problem) = problems.iter_mut().find(is_observing) else { continue };
+        if let Readiness::Safe(_) = readiness {
             "mode Observe refuses no writes, and the switch is safe: set spec.mode to Enforce"
                 .clone_into(&mut problem.message);
             problem.fix = Fix::spec(&json!({"mode": "Enforce"}));
+        } else if details
+            .boundaries
+            .iter()
+            .any(|boundary| boundary.name_any() == name && only_lists_users(boundary))
+        {
+            "mode Observe refuses no writes, and this store counts none: set spec.mode to Enforce once every worker \
+             runs under fencedlock run"
+                .clone_into(&mut problem.message);
+            problem.fix = Fix::spec(&json!({"mode": "Enforce"})).map(|fix| fix.with_caution(UNCOUNTED));
         }
     }
     problems
+}
+
+/// Whether the boundary has a working guard whose switch can never be shown to be safe.
+fn only_lists_users(boundary: &WriteBoundary) -> bool {
+    let status =
+        boundary.status.as_ref().filter(|status| status.observed_generation == boundary.metadata.generation);
+    boundary.spec.observes_by(ObserveBehaviour::ListsUsers)
+        && status.is_some_and(|status| status.reason.as_deref() == Some(reason::OBSERVING))
 }
 
 /// For each boundary in mode Observe, whether mode Enforce is safe.
@@ -176,10 +200,4 @@ pub(super) fn render(details: &LockDetails, problems: &[Problem], now: Timestamp
         );
     }
     text
-}
-
-/// The reason and the place of a problem.
-pub(super) fn title(problem: &Problem) -> String {
-    let place = problem.boundary.as_ref().map(|name| format!(" at write boundary {name}"));
-    printable(&format!("{}{}", problem.reason, place.unwrap_or_default()))
 }

@@ -19,7 +19,7 @@ use fencedlock_rules::{
 use k8s_openapi::{api::events::v1::Event, apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 use kube::ResourceExt;
 
-use super::{gather::LockDetails, problems};
+use super::{deletion, gather::LockDetails, problems};
 
 /// The lock's status without the claims that no longer hold, and the boundaries whose verdict has expired.
 pub(super) fn current_status(details: &LockDetails, now: Timestamp) -> (FencedLockStatus, recorded::Expired) {
@@ -254,6 +254,7 @@ fn boundary_details(
     if let Some(account) = boundary.spec.account_settings() {
         rows.extend(service_account_rows(account, boundary.spec.observes()));
     }
+    rows.extend(deletion::consequence(&boundary.spec, additions).map(|text| ("If deleted", text)));
     let harmless = boundary.spec.harmless_writes.iter();
     rows.extend(
         harmless

@@ -5,5 +5,7 @@ pub(crate) mod claim_delivery;
 pub(crate) mod cluster;
 pub(crate) mod database;
 pub(crate) mod fencing_table;
+pub(crate) mod fix_script;
 pub(crate) mod heartbeats;
 pub(crate) mod object_name;
+pub(crate) mod spec_patch;

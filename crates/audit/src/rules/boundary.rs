@@ -11,7 +11,7 @@ use fencedlock_core::api::{
     kinds::WriteBoundarySpecExt,
 };
 use fencedlock_rules::{
-    acceptance, boundary,
+    acceptance, boundary, placeholders,
     schema::FieldError,
     statement::{mistakes, mistakes::Mistake},
 };
@@ -49,6 +49,11 @@ pub fn check(boundary: &BoundaryRuleInput<'_>) -> Vec<AuditFinding> {
         );
         findings.push(rule::BOUNDARY_WITHOUT_LOCK.finds("", message));
     }
+    findings.extend(
+        placeholders::all(boundary.spec).iter().map(|error| {
+            rule::FIELD_INVALID.finds(&error.path, error.to_string()).at_most(Severity::Warning)
+        }),
+    );
     findings.extend(expires_soon(boundary));
     findings.extend(lock_as_receiver(boundary.spec));
     findings.extend(boundary.spec.declared_types().flat_map(|type_| section_findings(boundary.spec, type_)));

@@ -80,7 +80,7 @@ rules! {
         "the baseline has expired, or lists findings that are fixed"
     CRITICAL_LOCK_WITHOUT_PURPOSE: Warning "critical-lock-without-purpose"
         "a correctness-critical lock does not describe what two owners would corrupt"
-    REPLAY_UNDECLARED: Warning "replay-undeclared"
+    REPLAY_UNDECLARED: Info "replay-undeclared"
         "a fenced lock does not declare what makes a repeated write under one epoch harmless"
     EFFICIENCY_LOCK_TOUCHES_DATA: Info "efficiency-lock-touches-data"
         "an efficiency-only lock mentions data that two writers could corrupt"

@@ -294,6 +294,8 @@ pub mod reason {
         ROLE_MISSING = "RoleMissing";
         /// A table that the boundary names does not exist.
         TABLE_MISSING = "TableMissing";
+        /// An exemption or a risk acceptance still has a placeholder, so it accepts nothing.
+        PLACEHOLDER_FOUND = "PlaceholderFound";
         /// An entry of the spec matches nothing, so it has no effect.
         NOTHING_MATCHED = "NothingMatched";
         /// No operator is running, so the status may be out of date, and a new holder of a Lease gets no epoch.

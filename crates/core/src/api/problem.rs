@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::util::text::printable;
 
@@ -73,6 +73,10 @@ pub struct Fix {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8192))]
     pub spec: Option<String>,
+    /// Corrections of the object that has the problem, as a JSON Patch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 8192))]
+    pub json_patch: Option<String>,
     /// Values to add to those of the fencedlock chart, as JSON. A list extends the existing one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8192))]
@@ -80,6 +84,11 @@ pub struct Fix {
     /// Whether the fix accepts the risk instead of removing it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_risk: bool,
+    /// What to check first, because the fix is a guess or can stop an application. `acceptsRisk` is then set too.
+    /// If the fix has `sql`, this concerns only that, and `spec` is the alternative that accepts the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub caution: Option<String>,
 }
 
 impl Fix {
@@ -109,12 +118,19 @@ pub trait FixExt: Sized {
     /// A patch of the object's spec.
     fn spec(fields: &Value) -> Option<Self>;
 
+    /// Replaces the value at each JSON pointer, if it is still the first of the two.
+    fn correction(replacements: &[(String, &str, &str)]) -> Option<Self>;
+
     /// Values for the chart.
     fn helm_values(values: &Value) -> Option<Self>;
 
     /// Marks the fix as one that accepts a risk instead of removing it.
     #[must_use]
     fn accepting_risk(self) -> Self;
+
+    /// Marks the fix as one that a person has to confirm. A reader that does not know `caution` sees a risk.
+    #[must_use]
+    fn with_caution(self, caution: &'static str) -> Self;
 }
 
 impl FixExt for Fix {
@@ -130,6 +146,19 @@ impl FixExt for Fix {
         Some(Self { spec: Some(Self::lines([fields.to_string()])?), ..Self::default() })
     }
 
+    fn correction(replacements: &[(String, &str, &str)]) -> Option<Self> {
+        let operations = replacements.iter().flat_map(|(path, old, new)| {
+            [
+                json!({"op": "test", "path": path, "value": old}),
+                json!({"op": "replace", "path": path, "value": new}),
+            ]
+        });
+        Some(Self {
+            json_patch: Some(Self::lines([operations.collect::<Value>().to_string()])?),
+            ..Self::default()
+        })
+    }
+
     fn helm_values(values: &Value) -> Option<Self> {
         Some(Self { helm_values: Some(Self::lines([values.to_string()])?), ..Self::default() })
     }
@@ -137,9 +166,13 @@ impl FixExt for Fix {
     fn accepting_risk(self) -> Self {
         Self { accepts_risk: true, ..self }
     }
+
+    fn with_caution(self, caution: &'static str) -> Self {
+        Self { caution: Some(caution.to_owned()), ..self.accepting_risk() }
+    }
 }
 
-/// The `reason` of a generated exemption, which its user should replace.
+/// The `reason` of a generated exemption, which accepts nothing until its user replaces it.
 pub const REASON_TO_WRITE: &str = "TODO: say why this is safe";
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use fencedlock_store::{
 };
 use serde_json::json;
 
+use super::grants;
 use crate::{
     connection::{
         error::Result,
@@ -61,6 +62,9 @@ pub(crate) const GUARD_CONTROL: [(PrivilegeTarget<'static>, &[&str], &str); 3] =
     (PrivilegeTarget::AnythingIn("mysql"), &WRITES, "the grant tables"),
     (PrivilegeTarget::AnythingIn(SCHEMA), &GUARD_CHANGES, "the guard's schema fencedlock"),
 ];
+/// The caution for revoking [`TABLE_DDL`] from a writer.
+const WITHOUT_DDL: &str = "The writer can then no longer run migrations or TRUNCATE, and writes fail on each table \
+                           with a trigger that it has created. Move those to another user first.";
 /// The login of every scheduled event, whoever defined it.
 const EVENT_SCHEDULER: &str = "event_scheduler";
 /// The users that a server is created with.
@@ -324,12 +328,16 @@ impl<'a> CatalogueFacts<'a> {
             "{cause}: give the workers a user of their own (fencedlock guard print --worker-role NAME), or accept \
              the limit in spec.riskAcceptance.covers"
         );
-        Some(Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail))
+        let writers = self.spec.writer_users.iter();
+        let revocations =
+            writers.flat_map(|writer| grants::revocations(self.privileges, writer, &self.tables, &TABLE_DDL));
+        let limit = Finding::limit_with_remedy(LimitName::UnclaimedWritesPass, detail);
+        Some(limit.with_removal(revocations.collect(), WITHOUT_DDL))
     }
 }
 
 /// The users that may write a guarded table, and that mode Enforce refuses without a claim.
-fn refused_logins(
+pub(crate) fn refused_logins(
     spec: &MySqlBoundary,
     privileges: &Privileges,
     operator: &str,

@@ -6,11 +6,15 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_rules::coverage::{GuardId, Permissions, Target, Writable};
+use fencedlock_core::api::{MySqlBoundary, MySqlBoundaryExt};
+use fencedlock_rules::coverage::{GuardId, GuardPlan, Permissions, Target, Writable};
 use fencedlock_store::{change_detector::fingerprint, recent::RecentReads};
 use tokio::time::{Instant, timeout_at};
 
-use super::bypass::WRITES;
+use super::{
+    bypass::{WRITES, refused_logins},
+    grants::{self, Grantee},
+};
 use crate::{
     connection::{
         error::Result,
@@ -18,7 +22,7 @@ use crate::{
         privileges,
         privileges::{DefinerRoutine, PrivilegeTarget, Privileges},
         quote::{QualifiedName, literal},
-        session::Session,
+        session::{Row, Session},
     },
     guard::{
         context::Context,
@@ -27,19 +31,24 @@ use crate::{
     },
 };
 
-pub(crate) const BASE_TABLES: &str = "select table_schema, table_name from information_schema.tables where \
+pub(crate) const BASE_TABLES: &str = "select table_schema, table_name, engine = 'InnoDB' from information_schema.tables where \
     table_type not in ('VIEW', 'SYSTEM VIEW', 'SEQUENCE') and table_schema not in ('information_schema', \
     'performance_schema', 'mysql', 'sys', 'fencedlock')";
-const VIEWS: &str = "select table_schema, table_name from information_schema.views where \
+const VIEWS: &str = "select table_schema, table_name, false from information_schema.views where \
     is_updatable = 'YES' and table_schema not in ('mysql', 'sys')";
 
 /// How long a read waits for the examinations in the queue. Each is followed by a read, and one can serve all.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 
+/// The most tables that get a plan. Each plan evaluates the privileges of every user.
+const MAX_PLANS: usize = 64;
+
 /// The objects that a user could write through.
 struct Candidates {
     /// The tables and updatable views.
     relations: Vec<QualifiedName>,
+    /// The relations that cannot have a guard: views, and tables of another engine than InnoDB.
+    unguardable: BTreeSet<QualifiedName>,
     routines: Vec<DefinerRoutine>,
 }
 
@@ -54,6 +63,7 @@ struct Targets<'a> {
 struct Inventory {
     privileges: Privileges,
     candidates: Candidates,
+    operator: Grantee,
     /// The guards that have all their triggers on each table.
     guards: BTreeMap<QualifiedName, Vec<GuardId>>,
 }
@@ -88,7 +98,7 @@ pub(crate) async fn read(
         if writers.is_empty() || !writers.iter().all(|writer| inventory.privileges.users.contains(writer)) {
             Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned())
         } else {
-            Ok(inventory.with_guards(&targets, by_name))
+            Ok(inventory.with_guards(&context.spec, &targets, by_name))
         };
     Ok(Permissions {
         scope: "MySQL server".to_owned(),
@@ -122,14 +132,16 @@ fn may_change(privileges: &Privileges, writers: &[String], object: PrivilegeTarg
 impl Candidates {
     /// Reads all routines, and the relations that match one of the conditions.
     async fn read(session: &mut Session, conditions: &[String]) -> Result<Self> {
-        let mut relations = Vec::new();
+        let (mut relations, mut unguardable) = (Vec::new(), BTreeSet::new());
         for condition in conditions {
             for query in [BASE_TABLES, VIEWS] {
                 let rows = session.list(&format!("{query} and {condition}")).await?.complete()?;
-                relations.extend(rows.iter().map(|row| QualifiedName::new(row.text(0), row.text(1))));
+                let name = |row: &Row| QualifiedName::new(row.text(0), row.text(1));
+                relations.extend(rows.iter().map(name));
+                unguardable.extend(rows.iter().filter(|row| !row.flag(2)).map(name));
             }
         }
-        Ok(Self { relations, routines: privileges::definer_routines(session).await? })
+        Ok(Self { relations, unguardable, routines: privileges::definer_routines(session).await? })
     }
 
     fn targets(&self, privileges: &Privileges, writers: &[String]) -> Targets<'_> {
@@ -168,18 +180,48 @@ impl Inventory {
                 guards.entry(table.clone()).or_default().push(GuardId::trigger(&prefix_of(guard)));
             }
         }
-        Ok(Self { privileges, candidates: Candidates::read(session, &["true".to_owned()]).await?, guards })
+        let candidates = Candidates::read(session, &["true".to_owned()]).await?;
+        Ok(Self { privileges, candidates, operator: Grantee::read(session).await?, guards })
     }
 
-    fn with_guards(&self, targets: &Targets<'_>, by_name: impl Fn(&str, &str) -> GuardId) -> Vec<Writable> {
+    /// What it takes to add a table to the boundary. `None` if it has a guard, or cannot have one.
+    fn plan(&self, spec: &MySqlBoundary, table: &QualifiedName) -> Option<GuardPlan> {
+        let sql = spec.declared();
+        if !sql.has_tables()
+            || sql.includes(&table.schema, &table.name)
+            || self.guards.contains_key(table)
+            || self.candidates.unguardable.contains(table)
+        {
+            return None;
+        }
+        let needed = self.operator.for_table(&self.privileges, table);
+        let grants = grants::for_client(needed.clone());
+        let other_writers =
+            || refused_logins(spec, &self.privileges, &self.operator.login, &[table]).unlisted;
+        (grants == needed).then(|| GuardPlan { other_writers: other_writers(), grants })
+    }
+
+    fn with_guards(
+        &self,
+        spec: &MySqlBoundary,
+        targets: &Targets<'_>,
+        by_name: impl Fn(&str, &str) -> GuardId,
+    ) -> Vec<Writable> {
         let writable = |QualifiedName { schema, name }: &QualifiedName, guard_ids| Writable {
             target: Target::Sql { schema: schema.clone(), name: name.clone() },
             parents: Vec::new(),
             guard_ids,
+            guard_plan: None,
         };
+        let mut plans_left = MAX_PLANS;
         let relations = targets.relations.iter().map(|&table| {
             let guards = self.guards.get(table).into_iter().flatten().cloned();
-            writable(table, guards.chain([by_name(&table.schema, &table.name)]).collect())
+            let guard_plan = if plans_left > 0 { self.plan(spec, table).map(Box::new) } else { None };
+            plans_left -= usize::from(guard_plan.is_some());
+            Writable {
+                guard_plan,
+                ..writable(table, guards.chain([by_name(&table.schema, &table.name)]).collect())
+            }
         });
         relations.chain(targets.routines.iter().map(|routine| writable(routine, Vec::new()))).collect()
     }

@@ -12,7 +12,7 @@ use fencedlock_store::change_detector::fingerprint;
 use super::{
     error::Result,
     own_grants::OwnGrants,
-    quote::{QualifiedName, list},
+    quote::{QualifiedName, identifier, list},
     session::{Flavor, Session},
 };
 
@@ -159,6 +159,12 @@ impl Privileges {
         object: PrivilegeTarget<'_>,
         wanted: &[&'static str],
     ) -> Vec<(&'a str, &'static str)> {
+        let held = |holder| wanted.iter().find(|privilege| self.has_itself(holder, object, privilege));
+        self.holders(user).into_iter().filter_map(|holder| Some((holder, *held(holder)?))).collect()
+    }
+
+    /// The user, and the roles whose privileges it can use.
+    pub(crate) fn holders<'a>(&'a self, user: &'a str) -> Vec<&'a str> {
         let mut holders = vec![user, PUBLIC];
         let mut next = 0;
         while let Some(&holder) = holders.get(next) {
@@ -169,8 +175,40 @@ impl Privileges {
             }
             next += 1;
         }
-        let held = |holder| wanted.iter().find(|privilege| self.has_itself(holder, object, privilege));
-        holders.into_iter().filter_map(|holder| Some((holder, *held(holder)?))).collect()
+        holders
+    }
+
+    /// The host of each account with this user name.
+    pub(crate) fn accounts_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = &'a str> {
+        let accounts = self.accounts.iter().filter_map(|account| account.rsplit_once('@'));
+        accounts.filter(move |(name, _)| *name == user).map(|(_, host)| host)
+    }
+
+    /// The user's grants that give one of `wanted` on one of the tables: the quoted target, and those privileges.
+    /// `None` if a role or a global grant gives one too.
+    pub(crate) fn own_grants_on(
+        &self,
+        user: &str,
+        tables: &[&QualifiedName],
+        wanted: &[&'static str],
+    ) -> Option<Vec<(String, Vec<&'static str>)>> {
+        let mut found = Vec::new();
+        for holder in self.holders(user) {
+            for (level, privileges) in self.grants.get(holder).into_iter().flatten() {
+                let held: Vec<_> = wanted.iter().copied().filter(|name| privileges.contains(*name)).collect();
+                if held.is_empty()
+                    || !tables.iter().any(|table| level.applies_to(PrivilegeTarget::Table(table)))
+                {
+                    continue;
+                }
+                found.push(match level {
+                    Level::Schema(pattern) if holder == user => (format!("{}.*", identifier(pattern)), held),
+                    Level::Table(table) if holder == user => (table.quoted(), held),
+                    _ => return None,
+                });
+            }
+        }
+        Some(found)
     }
 
     pub(crate) fn has_any(&self, user: &str, object: PrivilegeTarget<'_>, wanted: &[&'static str]) -> bool {

@@ -54,7 +54,7 @@ async fn proposed_boundary_is_proven_with_only_the_generated_sql() {
         (&admin, &["--writer-role", "admin"], "is an administrator"),
         (&admin, &["--writer-role", "worker", "--table", "app.typo"], "has no table"),
         (&admin, &["--database-type", "Postgres"], "is for MySQL"),
-        (&admin.replace("mysql:", "redis:"), &[], "use a postgresql:// or mysql:// URL"),
+        (&admin.replace("mysql:", "mongodb:"), &[], "use a postgresql://, mysql:// or redis:// URL"),
         (&web, &[], "needs SELECT on *.*"),
     ] {
         let error = init(Some(url), flags).unwrap_err();

@@ -1,7 +1,7 @@
 //! Decides a boundary's `status.problems`. Pure.
 
 use fencedlock_core::{
-    api::{BoundaryStatusAdditions, Problem, WriteBoundaryStatus, kinds::FencedLockSpecExt},
+    api::{BoundaryStatusAdditions, Problem, WriteBoundaryStatus},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::{
@@ -21,6 +21,8 @@ pub(crate) struct ProblemFacts {
     pub(crate) gaps: Option<Gaps>,
     /// The operator's user name, if a fix needs it.
     pub(crate) operator: Option<String>,
+    /// If the boundary's lock does not exist, the locks of its namespace.
+    pub(crate) other_locks: Vec<String>,
 }
 
 /// The problems that go with a boundary's next `status`. `next` has the recorded ones, and the time of the check.
@@ -41,7 +43,7 @@ pub(crate) fn of_boundary(
         field_errors: &observed.field_errors,
         is_examined: seen.is_some_and(|seen| seen.examined),
         gaps: facts.gaps.as_ref(),
-        is_keyed: observed.lock.is_some_and(|lock| lock.spec.is_keyed_at(&boundary.spec)),
+        other_locks: &facts.other_locks,
         operator: facts.operator.as_deref(),
     };
     let problems = match seen {

@@ -2,31 +2,60 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{FencedLockStatus, Problem};
-use fencedlock_rules::{SetupFault, problems, problems::LOCK_BOUNDS};
+use fencedlock_core::api::{FencedLockStatus, Problem, conditions::reason};
+use fencedlock_rules::{SetupFault, evidence::LockState, problems, problems::LOCK_BOUNDS};
 use fencedlock_store::OperatorIdentity;
 
 use crate::{
     decide::{
-        BoundaryEntry, LockSnapshot,
+        BoundaryEntry, BoundaryEntryState, LockSnapshot,
         boundary::BoundarySnapshot,
         problems::{ProblemFacts, dated},
     },
-    objects::key::ObjectKey,
+    objects::key::{ObjectKey, key_of},
     shard::Shard,
 };
 
 /// The timeout for asking the API server who the operator is.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
+/// The most locks that a mistyped name is compared with. Deleting a large namespace leaves many boundaries without one.
+const MAX_COMPARED: usize = 256;
 
 pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) -> ProblemFacts {
     let fault = observed.evidence.seen().and_then(|seen| seen.findings.unproven()?.0.fault);
     let needs_name = fault == Some(SetupFault::SecretForbidden);
     ProblemFacts {
+        other_locks: other_locks(shard, observed),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
         operator: if needs_name { operator_name(shard).await.map(str::to_owned) } else { None },
     }
+}
+
+fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {
+    if observed.lock_state != LockState::NotFound {
+        return Vec::new();
+    }
+    let own = key_of(observed.boundary);
+    let locks = shard.caches.locks.keys(|key, _| key.namespace() == own.namespace());
+    if locks.len() > MAX_COMPARED {
+        Vec::new()
+    } else {
+        locks.iter().map(|key| key.name().to_owned()).collect()
+    }
+}
+
+/// The problems of a boundary that the lock lists, and whose own lock does not exist.
+fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Vec<Problem> {
+    let BoundaryEntryState::OtherLock(typed) = &entry.state else { return Vec::new() };
+    if shard.caches.locks.contains(&key.sibling(typed)) {
+        return Vec::new();
+    }
+    let recorded = shard.caches.boundaries.get(&key.sibling(&entry.name)).and_then(|cached| {
+        Some(problems::current(cached.object.as_ref().ok()?, &cached.additions.status.problems))
+    });
+    let others = recorded.into_iter().flatten().filter(|problem| problem.reason != reason::LOCK_NOT_FOUND);
+    [problems::mistyped_lock(key.name(), &entry.name, typed)].into_iter().chain(others).collect()
 }
 
 /// The problems that go with a lock's next `status`.
@@ -48,7 +77,8 @@ pub(crate) fn of_lock(
         let recorded = has_problems.then(|| shard.caches.boundaries.get(&key)).flatten();
         problems::current(boundary, recorded.as_ref().map_or(&[], |cached| &cached.additions.status.problems))
     });
-    let problems = problems::of_lock(&observed.lock, status, inherited.collect());
+    let mistyped = observed.boundaries.iter().flat_map(|entry| of_mistyped_lock(shard, key, entry));
+    let problems = problems::of_lock(&observed.lock, status, mistyped.chain(inherited).collect());
     dated(problems::bounded(problems, LOCK_BOUNDS), observed.now)
 }
 

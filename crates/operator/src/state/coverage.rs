@@ -366,6 +366,7 @@ mod tests {
             target: Target::Sql { schema: "public".into(), name: format!("t{number}") },
             parents: Vec::new(),
             guard_ids: Vec::new(),
+            guard_plan: None,
         };
         let writable = Ok((0..100).map(table).collect());
         let permissions =

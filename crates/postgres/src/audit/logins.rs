@@ -5,6 +5,7 @@ use fencedlock_core::{
     util::sql::render,
 };
 use fencedlock_store::{RefusedLogins, RefusedLoginsExt, StoreError};
+use tokio_postgres::types::Oid;
 
 use super::{catalogue::ADMINISTRATORS, sharing::oids};
 use crate::{Session, guard::InstalledGuard};
@@ -14,10 +15,18 @@ pub(crate) async fn read(
     spec: &PostgresBoundary,
     installed: &InstalledGuard,
 ) -> Result<RefusedLogins, StoreError> {
+    of_tables(session, spec, &oids(installed)).await
+}
+
+/// Like [`read`], as if the boundary guarded these tables.
+pub(crate) async fn of_tables(
+    session: &Session,
+    spec: &PostgresBoundary,
+    tables: &[Oid],
+) -> Result<RefusedLogins, StoreError> {
     let sql = render(include_str!("../queries/refused_logins.sql"), &[("@administrators@", ADMINISTRATORS)]);
     let exempt: Vec<&str> = spec.exempt_roles.iter().map(|exempt| exempt.role.as_str()).collect();
-    let rows =
-        session.prepared(&sql, &[&oids(installed), &spec.writer_roles, &spec.shared_with, &exempt]).await?;
+    let rows = session.prepared(&sql, &[&tables, &spec.writer_roles, &spec.shared_with, &exempt]).await?;
     let mut logins = RefusedLogins::default();
     for row in rows {
         let list = match (row.get("is_worker"), row.get("is_administrator")) {

@@ -8,6 +8,7 @@ pub(crate) mod exemptions;
 pub(crate) mod hypertables;
 pub(crate) mod logins;
 mod members;
+pub(crate) mod ownership;
 pub(crate) mod publications;
 pub(crate) mod server;
 pub(crate) mod sharing;

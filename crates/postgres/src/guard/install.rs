@@ -245,7 +245,14 @@ pub(crate) async fn privilege_problems(
     session: &Session,
     installed: &InstalledGuard,
 ) -> Result<Vec<Problem>, StoreError> {
-    let tables = oids(installed.tables.iter().filter(|table| table.kind != 'f'));
+    privilege_problems_of(session, &oids(installed.tables.iter().filter(|table| table.kind != 'f'))).await
+}
+
+/// Like [`privilege_problems`], for these tables.
+pub(crate) async fn privilege_problems_of(
+    session: &Session,
+    tables: &[Oid],
+) -> Result<Vec<Problem>, StoreError> {
     let problem = |(message, statement): (String, Option<String>)| {
         Problem::new(
             reason::PRIVILEGE_MISSING,
@@ -256,7 +263,7 @@ pub(crate) async fn privilege_problems(
         )
         .with_fix(Fix::sql(statement.map(|statement| statement + ";")))
     };
-    Ok(missing_privileges(&session.client, &tables).await?.into_iter().map(problem).collect())
+    Ok(missing_privileges(&session.client, tables).await?.into_iter().map(problem).collect())
 }
 
 /// Describes each missing privilege, and returns the statement that grants it if the operator should have it.

@@ -14,8 +14,8 @@ use super::{audit::GuardAudit, backend::Postgres};
 use crate::{
     Session,
     audit::{
-        bypass, bypass::DatabaseFacts, event_triggers, hypertables, logins, publications::Publication,
-        server, sharing,
+        bypass, bypass::DatabaseFacts, event_triggers, hypertables, logins, ownership,
+        publications::Publication, server, sharing,
     },
     connection::settings::ConnectionConfig,
     guard,
@@ -78,7 +78,10 @@ impl Examiner<'_> {
         self.installed.require_tables()?;
         keys::require_key_columns(&self.template, &self.installed).map_err(ExamineError::VoidsProof)?;
         self.inspect_server(&audit).await.map_err(bypass::audit_failed)?;
-        self.examination.findings.extend(audit.sharing.limit(&backend.spec));
+        let (limit, tables) = (audit.sharing.limit(&backend.spec), sharing::oids(&self.installed));
+        let with_fix =
+            ownership::with_fix(self.session, limit.clone(), &tables, &backend.spec.writer_roles).await;
+        self.examination.findings.extend(with_fix.unwrap_or(limit));
         if is_sound {
             takes::check_execute_privilege(self.session, &self.template).await?;
         }

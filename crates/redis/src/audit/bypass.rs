@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use fencedlock_core::{
-    api::LimitName,
+    api::{Fix, LimitName},
     util::text::{examples, shorten},
 };
 use fencedlock_rules::finding::{Finding, FindingSubject};
 
 use super::{
     acl::{AclUser, Selector, ServerCommand},
+    fixes,
     patterns::overlap,
 };
 use crate::{
@@ -33,6 +34,8 @@ pub(crate) struct UserPermissions {
     pub(crate) is_passwordless: bool,
     /// Whether it is `off`, so that only its open connections can write.
     pub(crate) is_disabled: bool,
+    /// The fix, if these permissions are a bypass.
+    pub(crate) fix: Option<Fix>,
 }
 
 /// Commands that erase data, move data or grant access without naming a key.
@@ -80,6 +83,7 @@ pub(crate) async fn list_writers(
     let keyless = available(KEYLESS);
     let keyless_and_code = available(&[KEYLESS, STORES_CODE].concat());
     let mut writers = Vec::new();
+    let guarded = keys;
     for line in &lines {
         let user = AclUser::parse(line)?;
         let (keys, keyless) = if names.epoch_of(&user.name).is_some() {
@@ -91,7 +95,11 @@ pub(crate) async fn list_writers(
             (writable(&user, commands, keys), allowed(&user, &keyless))
         };
         if !keys.is_empty() || !keyless.is_empty() {
+            // The operator's own user, and those that it manages, must stay as they are.
+            let is_foreign = user.name != operator && !is_managed(&user.name);
+            let fix = || fixes::of_bypass(&user.name, line, user.is_passwordless, guarded, &keyless);
             writers.push(UserPermissions {
+                fix: is_foreign.then(fix).flatten(),
                 name: user.name,
                 keys,
                 keyless,
@@ -189,7 +197,9 @@ fn bypass(user: &UserPermissions) -> Finding {
              node{caution}{}",
         if is_shared_login { "" } else { ", or list it in spec.redis.exemptUsers with a reason" }
     );
-    Finding::bypass(is_shared_login, message).about(FindingSubject::Account(name.clone()))
+    Finding::bypass(is_shared_login, message)
+        .about(FindingSubject::Account(name.clone()))
+        .with_fix(user.fix.clone())
 }
 
 #[cfg(test)]

@@ -3,4 +3,5 @@
 pub(crate) mod acl;
 pub(crate) mod append_only;
 pub(crate) mod bypass;
+pub(crate) mod fixes;
 pub(crate) mod patterns;

@@ -1,6 +1,9 @@
 //! Classifies each writable target as guarded, harmless or uncovered.
 
-use std::{borrow::Borrow, collections::BTreeSet};
+use std::{
+    borrow::Borrow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use fencedlock_core::{
     api::{Coverage, CoverageExt, NameList, NameListExt, WriteBoundarySpec, kinds::WriteBoundarySpecExt},
@@ -12,6 +15,7 @@ use super::{
     guard::{Guard, GuardId, declared_ids},
     target::Target,
 };
+use crate::placeholders::is_placeholder;
 
 /// A target that the worker has permission to write.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,6 +25,17 @@ pub struct Writable {
     /// matches one of them matches it too.
     pub parents: Vec<Target>,
     pub guard_ids: Vec<GuardId>,
+    /// Set for an unguarded table that the boundary could list.
+    pub guard_plan: Option<Box<GuardPlan>>,
+}
+
+/// What it takes to add a table to a boundary.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct GuardPlan {
+    /// The logins that may write the table, and that the guard would refuse.
+    pub other_writers: Vec<String>,
+    /// The statements that let the operator guard it.
+    pub grants: Vec<String>,
 }
 
 /// The worker's write permissions in one store.
@@ -42,6 +57,8 @@ pub struct Gaps {
     /// The first uncovered targets for which no lock declares a guard.
     pub unguarded: Vec<String>,
     pub(crate) unguarded_count: usize,
+    /// The schema, name and plan of the tables in `unguarded` that the boundary could list.
+    pub(crate) plans: BTreeMap<String, (String, String, GuardPlan)>,
     /// The positions of the entries in `spec.harmlessWrites` that match no writable target.
     pub(crate) unmatched: Vec<usize>,
 }
@@ -63,9 +80,7 @@ pub fn evaluate(
 ) -> (Coverage, Gaps) {
     let own_ids = declared_ids(namespace, name, spec);
     let own_guard = Guard::new(namespace, name, spec, false);
-    let is_harmless = |target: &Target| {
-        spec.harmless_writes.iter().any(|harmless| target.matches(&harmless.target, namespace))
-    };
+    let mut plans = BTreeMap::new();
     let [
         mut by_same_lock,
         mut by_other_locks,
@@ -100,17 +115,24 @@ pub fn evaluate(
             by_same_lock.insert(format!("{target} (boundary {})", guard.boundary));
         } else if let Some(guard) = guards.iter().find(|guard| guard.is_proven) {
             by_other_locks.insert(with_lock(guard));
-        } else if is_harmless(&writable.target) || writable.parents.iter().any(is_harmless) {
+        } else if is_harmless(namespace, spec, writable) {
             harmless.insert(target);
         } else {
             awaiting_proof.extend(guards.iter().find(|guard| guard.enforces).map(with_lock));
             unguarded.extend(guards.is_empty().then(|| target.clone()));
+            if let (Target::Sql { schema, name }, Some(plan)) = (&writable.target, &writable.guard_plan) {
+                plans.insert(target.clone(), (schema.clone(), name.clone(), GuardPlan::clone(plan)));
+            }
             uncovered.insert(target);
         }
     }
+    let unguarded_count = unguarded.len();
+    let unguarded: Vec<_> = unguarded.into_iter().take(MAX_UNGUARDED).collect();
+    plans.retain(|target, _| unguarded.contains(target));
     let gaps = Gaps {
-        unguarded_count: unguarded.len(),
-        unguarded: unguarded.into_iter().take(MAX_UNGUARDED).collect(),
+        unguarded,
+        unguarded_count,
+        plans,
         unmatched: permissions
             .writable
             .as_ref()
@@ -128,6 +150,14 @@ pub fn evaluate(
         exempt: NameList::new(spec.exempt_entries().into_iter().chain(permissions.exempt.iter().cloned())),
     });
     (coverage, gaps)
+}
+
+/// Whether an entry of `spec.harmlessWrites` matches the target or a parent, and gives a reason.
+pub fn is_harmless(namespace: &str, spec: &WriteBoundarySpec, writable: &Writable) -> bool {
+    spec.harmless_writes.iter().any(|harmless| {
+        let mut targets = writable.parents.iter().chain([&writable.target]);
+        targets.any(|target| target.matches(&harmless.target, namespace)) && !is_placeholder(&harmless.reason)
+    })
 }
 
 fn unmatched(namespace: &str, spec: &WriteBoundarySpec, writable: &[impl Borrow<Writable>]) -> Vec<usize> {

@@ -5,11 +5,12 @@
 
 pub mod evaluate;
 pub mod guard;
+pub mod library_tables;
 pub mod rbac;
 mod target;
 
 pub(crate) use evaluate::REMEDY;
-pub use evaluate::{Gaps, Permissions, Writable, evaluate, limit_detail};
+pub use evaluate::{Gaps, GuardPlan, Permissions, Writable, evaluate, is_harmless, limit_detail};
 pub use fencedlock_core::api::kinds::qualified_resource;
 pub use guard::{Guard, GuardId, declared_ids};
 pub use target::{Target, catch_all};

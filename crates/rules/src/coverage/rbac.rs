@@ -61,6 +61,7 @@ fn target(group: &str, resource: &str, namespace: &str, name: &str) -> Option<Wr
         ),
         parents: Vec::from_iter((is_part_of_object && subresource.is_some()).then(|| objects(resource))),
         guard_ids: Vec::from_iter(guard_id),
+        guard_plan: None,
     })
 }
 

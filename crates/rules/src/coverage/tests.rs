@@ -207,6 +207,7 @@ fn table_coverage(spec: &WriteBoundarySpec, trigger: Option<&Guard>) -> Coverage
     let writable = Writable {
         target: Target::Sql { schema: "public".into(), name: "x".into() },
         parents: Vec::new(),
+        guard_plan: None,
         guard_ids: vec![
             GuardId::table("shop", &spec.store_id(&postgres.connection), "public", "x"),
             GuardId::trigger("t"),

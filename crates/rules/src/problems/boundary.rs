@@ -19,8 +19,9 @@ use super::{
 use crate::{
     coverage::Gaps,
     finding::{Finding, Findings, Obstacle, Reason, acceptance_of},
-    recorded_findings,
+    placeholders, recorded_findings,
     schema::FieldError,
+    typos,
 };
 
 /// What the list needs besides the findings.
@@ -32,8 +33,8 @@ pub struct Checks<'a> {
     pub gaps: Option<&'a Gaps>,
     /// The operator's user name in Kubernetes.
     pub operator: Option<&'a str>,
-    /// Whether the boundary's database issues the lock's epochs.
-    pub is_keyed: bool,
+    /// If the boundary's lock does not exist, the locks of its namespace.
+    pub other_locks: &'a [String],
 }
 
 /// The conditions that record the findings of an earlier examination.
@@ -61,7 +62,12 @@ pub fn of_boundary(
 ) -> Vec<Problem> {
     let invalid =
         checks.field_errors.iter().map(|error| Problem::new(reason::FIELD_INVALID, error.to_string()));
-    let mut problems: Vec<_> = invalid.chain(findings.problems()).collect();
+    let mut problems: Vec<_> = invalid.chain(of_spec(boundary, checks)).collect();
+    // A diagnosis also lists the limits that the spec accepts.
+    let accepted =
+        placeholders::complete_acceptance(&boundary.spec).map_or(&[][..], |accepted| &accepted.covers);
+    let is_open = |problem: &Problem| accepted.iter().all(|limit| limit.to_string() != problem.reason);
+    problems.extend(findings.problems().into_iter().filter(is_open));
     let verdict = of_verdict(status);
     let recorded_cause = verdict.as_ref().filter(|verdict| verdict.reason == reason::INCONCLUSIVE);
     let recorded_cause = recorded_cause.map(|verdict| (Obstacle::failure(None), verdict.message.as_str()));
@@ -87,10 +93,17 @@ pub fn of_boundary(
         .map(|condition| Problem::new(&condition.reason, &condition.message));
     let is_accepted = |name| status.limits.iter().any(|limit| limit.name == name && limit.accepted);
     let limits = findings.limits().filter(|(name, _)| name.blocks() && !is_accepted(*name));
-    let limits = limits.map(|limit| of_limit(boundary, status, limit, checks.gaps));
     let observing = boundary.spec.observes().then(|| Problem::new(reason::OBSERVING, OBSERVING));
-    for problem in unfinished.into_iter().chain(defects).chain(conditions).chain(limits).chain(observing) {
+    for problem in unfinished.into_iter().chain(defects).chain(conditions).chain(observing) {
         add_if_new(&mut problems, problem);
+    }
+    for (name, limit) in limits {
+        if problems.iter().all(|known| known.reason != name.to_string()) {
+            problems.extend(of_limit(boundary, status, (name, limit), checks.gaps, &problems));
+        }
+    }
+    if let Some(gaps) = checks.gaps {
+        problems.iter_mut().for_each(|problem| coverage::confirm_correction(boundary, gaps, problem));
     }
     let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Priority::NextStep);
     let is_vague = |reason: &str| {
@@ -125,7 +138,25 @@ pub fn current(boundary: &WriteBoundary, recorded: &[Problem]) -> Vec<Problem> {
     problems
 }
 
-fn add_if_new(problems: &mut Vec<Problem>, problem: Problem) {
+/// The placeholders, and a reference to a lock that resembles the name of another.
+fn of_spec(boundary: &WriteBoundary, checks: &Checks<'_>) -> Vec<Problem> {
+    let name = &boundary.spec.lock_ref.name;
+    let mistyped = typos::nearest(name, checks.other_locks.iter().map(String::as_str)).map(|nearest| {
+        let message = format!(
+            "there is no FencedLock {name:?} in this namespace: create it, or recreate this boundary with another \
+             spec.lockRef.name{}",
+            typos::hint(nearest)
+        );
+        Problem::new(reason::LOCK_NOT_FOUND, message)
+    });
+    let placeholders = placeholders::all(&boundary.spec).into_iter();
+    mistyped
+        .into_iter()
+        .chain(placeholders.map(|error| Problem::new(reason::PLACEHOLDER_FOUND, error.to_string())))
+        .collect()
+}
+
+pub(super) fn add_if_new(problems: &mut Vec<Problem>, problem: Problem) {
     if problems.iter().all(|known| known.reason != problem.reason) {
         problems.push(problem);
     }
@@ -150,7 +181,7 @@ fn of_unfinished_check(
     let matters = status.verdict < Some(BoundaryVerdict::RiskAccepted)
         && !is_false(&status.conditions, on_boundary::REACHABLE);
     fault
-        .and_then(|fault| setup::problem(boundary, (fault, cause), checks.operator, checks.is_keyed))
+        .and_then(|fault| setup::problem(boundary, (fault, cause), checks.operator))
         .or_else(|| matters.then(|| Problem::new(reason, cause)))
 }
 
@@ -159,23 +190,24 @@ fn of_limit(
     status: &WriteBoundaryStatus,
     (name, limit): (LimitName, &Finding),
     gaps: Option<&Gaps>,
-) -> Problem {
+    known: &[Problem],
+) -> Vec<Problem> {
     let detail = shorten(&limit.message, MAX_MESSAGE);
     let problem = |message: String| Problem::new(&name.to_string(), message);
-    match name {
-        LimitName::WritesNotCovered => gaps
-            .zip(status.coverage.as_ref())
-            .and_then(|(gaps, coverage)| coverage::uncovered(boundary, &coverage.writers, gaps))
-            .unwrap_or_else(|| problem(detail.clone())),
-        LimitName::NoClaimSeen => problem(detail),
+    let gaps = gaps.filter(|gaps| name == LimitName::WritesNotCovered && !gaps.unguarded.is_empty());
+    if let Some((gaps, coverage)) = gaps.zip(status.coverage.as_ref()) {
+        return coverage::uncovered(boundary, &coverage.writers, gaps, known);
+    }
+    vec![match name {
+        LimitName::WritesNotCovered | LimitName::NoClaimSeen => problem(detail),
         _ if limit.fix.is_some() => problem(detail).with_fix(limit.fix.clone()),
         _ => problem(format!("{detail}. Remove the cause, or accept it in spec.riskAcceptance.covers"))
             .with_fix(acceptance_of(&[name])),
-    }
+    }]
 }
 
 /// The fix that follows from a reason and the spec alone.
-fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
+pub(super) fn fix_for(boundary: &WriteBoundary, reason: &str) -> Option<Fix> {
     match reason {
         reason::CANNOT_ENFORCE => acceptance_of(&[LimitName::CannotEnforce]),
         reason::RISK_ACCEPTANCE_EXPIRED | reason::RISK_ACCEPTANCE_EXPIRES_SOON => acceptance_of(&[]),

@@ -2,43 +2,141 @@
 
 use fencedlock_core::{
     api::{
-        Fix, FixExt, LimitName, Problem, ProblemExt, REASON_TO_WRITE, WriteBoundary, conditions::reason,
-        kinds::WriteBoundarySpecExt,
+        Fix, FixExt, LimitName, Problem, ProblemExt, REASON_TO_WRITE, SqlTables, WriteBoundary,
+        conditions::reason, kinds::WriteBoundarySpecExt,
     },
-    util::text::{examples, shell_quoted},
+    util::text::examples,
 };
 use serde_json::json;
 
-use crate::coverage::{Gaps, REMEDY};
+use crate::{
+    coverage::{Gaps, REMEDY, library_tables},
+    spec_changes,
+};
 
 /// The bytes that the names of targets may take in a message.
-const MAX_NAMES: usize = 700;
+const MAX_NAMES: usize = 560;
+/// The number of tables that a boundary can list.
+const MAX_TABLES: usize = 64;
 
-/// Describes `WritesNotCovered`, unless every such target only waits for another lock's guard.
-pub(super) fn uncovered(boundary: &WriteBoundary, writers: &[String], gaps: &Gaps) -> Option<Problem> {
-    if gaps.unguarded.is_empty() {
-        return None;
-    }
-    let message = format!(
-        "as {}, a former owner can still write {}: {REMEDY}",
-        writers.join(" or "),
-        examples(&gaps.unguarded, gaps.unguarded_count, MAX_NAMES)
-    );
-    // Revoking the permission or guarding the target could stop the application. This changes no write.
-    let is_meant = |target: &&String| {
-        gaps.unmatched.iter().any(|index| meant_target(boundary, *index, gaps) == Some(target.as_str()))
+/// Describes `WritesNotCovered`: the tables that the boundary can guard without locking out a writer, and then the
+/// other targets. It leaves out those that only wait for another lock's guard, and those that a typo in `known` meant.
+pub(super) fn uncovered(
+    boundary: &WriteBoundary,
+    writers: &[String],
+    gaps: &Gaps,
+    known: &[Problem],
+) -> Vec<Problem> {
+    let mistyped: Vec<_> = known.iter().filter_map(|problem| meant_table(boundary, problem)).collect();
+    let room = boundary.spec.sql_tables().map_or(0, |sql| MAX_TABLES.saturating_sub(sql.names().count()));
+    let mut others: Vec<_> = gaps.unguarded.iter().filter(|target| !mistyped.contains(target)).collect();
+    let is_guardable = |target: &mut &String| {
+        can_guard(boundary, gaps, target) && !is_meant_to_be_harmless(boundary, gaps, target)
     };
-    let harmless: Vec<_> = gaps
-        .unguarded
+    let guardable: Vec<_> = others.extract_if(.., is_guardable).take(room).collect();
+    let describe = |targets: &[&String], omitted: usize, next_step: &str| {
+        let names = examples(targets, targets.len() + omitted, MAX_NAMES);
+        let message =
+            format!("as {}, a former owner can still write {names}: {next_step}", writers.join(" or "));
+        Problem::new(&LimitName::WritesNotCovered.to_string(), message)
+    };
+    let mut problems = Vec::new();
+    if let Some(sql) = boundary.spec.sql_tables().filter(|_| !guardable.is_empty()) {
+        let next_step = format!("add each table to {}, which refuses no other login", list_field(sql));
+        problems.push(describe(&guardable, 0, &next_step).with_fix(guard(sql, gaps, &guardable)));
+    }
+    if !others.is_empty() {
+        let next_step = REMEDY.to_owned() + &lockout(gaps, &others).unwrap_or_default();
+        let omitted = gaps.unguarded_count - gaps.unguarded.len();
+        problems
+            .push(describe(&others, omitted, &next_step).with_fix(declare_harmless(boundary, gaps, &others)));
+    }
+    problems
+}
+
+/// Drops the caution of a table's correction if the workers may write that table, and nobody else does.
+pub(super) fn confirm_correction(boundary: &WriteBoundary, gaps: &Gaps, problem: &mut Problem) {
+    let meant = meant_table(boundary, problem).filter(|table| can_guard(boundary, gaps, table));
+    if let (Some(table), Some(fix)) = (meant, &mut problem.fix) {
+        (fix.sql, fix.caution, fix.accepts_risk) = (grants(gaps, &[&table]), None, false);
+    }
+}
+
+/// The table that a problem's correction would declare.
+fn meant_table(boundary: &WriteBoundary, problem: &Problem) -> Option<String> {
+    let fix = problem.fix.as_ref().filter(|_| problem.reason == reason::TABLE_MISSING)?;
+    let declared = boundary.spec.guarded_entries();
+    let corrected = spec_changes::applied_to(&boundary.spec, "spec", &[fix]).guarded_entries();
+    corrected.into_iter().find(|table| !declared.contains(table))
+}
+
+/// Whether listing the table locks out neither another login, nor a library that writes before the claim exists.
+fn can_guard(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
+    let sql = boundary.spec.sql_tables().filter(|sql| sql.has_tables() && !sql.is_conditional);
+    sql.zip(gaps.plans.get(target)).is_some_and(|(sql, (schema, name, plan))| {
+        // A wildcard either includes the table, or leaves it out on purpose.
+        let has_wildcard = sql.names().any(|table| table == (schema.as_str(), "*"));
+        plan.other_writers.is_empty()
+            && library_tables::reason(name).is_none()
+            && !has_wildcard
+            && name != "*"
+    })
+}
+
+fn list_field(sql: SqlTables<'_>) -> String {
+    format!("{}.{}", sql.field, if sql.shared.is_empty() { "tables" } else { "sharedTables" })
+}
+
+fn guard(sql: SqlTables<'_>, gaps: &Gaps, tables: &[&String]) -> Option<Fix> {
+    let plans = tables.iter().filter_map(|table| gaps.plans.get(*table));
+    let entries = plans.map(|(schema, name, _)| json!({"schema": schema, "name": name})).collect();
+    let object =
+        list_field(sql).rsplit('.').fold(entries, |value: serde_json::Value, name| json!({name: value}));
+    let mut fix = Fix::spec(&object["spec"])?;
+    fix.sql = grants(gaps, tables);
+    // Without a grant, the operator could not install the trigger, and the next owner would wait.
+    let mut needed =
+        tables.iter().filter_map(|table| gaps.plans.get(*table)).flat_map(|(_, _, plan)| &plan.grants);
+    needed.all(|grant| fix.sql.iter().flat_map(|sql| sql.lines()).any(|line| line == grant)).then_some(fix)
+}
+
+fn grants(gaps: &Gaps, tables: &[&String]) -> Option<String> {
+    let mut statements = Vec::new();
+    for grant in
+        tables.iter().filter_map(|table| gaps.plans.get(*table)).flat_map(|(_, _, plan)| &plan.grants)
+    {
+        if !statements.contains(grant) {
+            statements.push(grant.clone());
+        }
+    }
+    Fix::sql(statements)?.sql
+}
+
+/// Names the first table that has other writers.
+fn lockout(gaps: &Gaps, targets: &[&String]) -> Option<String> {
+    targets.iter().find_map(|target| {
+        let logins: Vec<_> =
+            gaps.plans.get(*target)?.2.other_writers.iter().map(|name| format!("{name:?}")).collect();
+        let names = examples(&logins, logins.len(), 80);
+        (!logins.is_empty()).then(|| {
+            format!(". A guard on {target} would refuse {names}, unless you use sharedTables and sharedWith")
+        })
+    })
+}
+
+/// Revoking the permission or guarding such a target could stop the application. This changes no write.
+fn declare_harmless(boundary: &WriteBoundary, gaps: &Gaps, targets: &[&String]) -> Option<Fix> {
+    let has_entry = |target: &str| boundary.spec.harmless_writes.iter().any(|entry| entry.target == target);
+    let entries: Vec<_> = targets
         .iter()
-        .filter(|target| !is_meant(target))
+        .filter(|target| !has_entry(target) && !is_meant_to_be_harmless(boundary, gaps, target))
         .map(|target| json!({"target": target, "reason": REASON_TO_WRITE}))
         .collect();
-    let fix = Fix::spec(&json!({"harmlessWrites": harmless})).filter(|_| !harmless.is_empty());
-    Some(
-        Problem::new(&LimitName::WritesNotCovered.to_string(), message)
-            .with_fix(fix.map(Fix::accepting_risk)),
-    )
+    Fix::spec(&json!({"harmlessWrites": entries})).filter(|_| !entries.is_empty()).map(Fix::accepting_risk)
+}
+
+fn is_meant_to_be_harmless(boundary: &WriteBoundary, gaps: &Gaps, target: &str) -> bool {
+    gaps.unmatched.iter().any(|index| meant_target(boundary, *index, gaps) == Some(target))
 }
 
 /// Describes each entry of `spec.harmlessWrites` that matches nothing.
@@ -53,7 +151,9 @@ pub(super) fn unmatched(boundary: &WriteBoundary, gaps: &Gaps) -> Vec<Problem> {
         let message = format!(
             "spec.harmlessWrites[{index}]: {pattern:?} matches nothing that the worker may write: {next_step}"
         );
-        let fix = meant.and_then(|target| replace_pattern(boundary, index, pattern, target));
+        let path = format!("/spec/harmlessWrites/{index}/target");
+        let fix =
+            meant.and_then(|target| Fix::correction(&[(path, pattern, target)])).map(Fix::accepting_risk);
         Some(Problem::new(reason::NOTHING_MATCHED, message).with_fix(fix))
     };
     gaps.unmatched.iter().filter_map(describe).collect()
@@ -66,19 +166,4 @@ fn meant_target<'a>(boundary: &WriteBoundary, index: usize, gaps: &'a Gaps) -> O
     let mut candidates =
         gaps.unguarded.iter().filter(|target| target.split_once('.').is_some_and(|(_, table)| table == name));
     candidates.next().filter(|_| candidates.next().is_none()).map(String::as_str)
-}
-
-fn replace_pattern(boundary: &WriteBoundary, index: usize, pattern: &str, target: &str) -> Option<Fix> {
-    let path = format!("/spec/harmlessWrites/{index}/target");
-    let operations = json!([
-        {"op": "test", "path": path, "value": pattern},
-        {"op": "replace", "path": path, "value": target},
-    ]);
-    let command = format!(
-        "kubectl patch writeboundary {} -n {} --type=json --patch {}",
-        shell_quoted(boundary.metadata.name.as_deref()?),
-        shell_quoted(boundary.metadata.namespace.as_deref()?),
-        shell_quoted(&operations.to_string())
-    );
-    Fix::command([command]).map(Fix::accepting_risk)
 }

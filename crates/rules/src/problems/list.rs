@@ -47,6 +47,7 @@ pub(super) fn urgency(reason: &str) -> Priority {
         | reason::STORE_UNREACHABLE
         | reason::INCONCLUSIVE => Priority::Store,
         reason::BYPASS_FOUND
+        | reason::PLACEHOLDER_FOUND
         | reason::FENCE_NOT_DURABLE
         | reason::NO_CLAIM_SEEN
         | reason::CANNOT_ENFORCE

@@ -11,7 +11,7 @@ use fencedlock_core::{
 use serde_json::json;
 
 use super::list::{self, Priority, urgency};
-use crate::recorded;
+use crate::{recorded, typos};
 
 /// A shorter suffix, as in `worker_1`, is part of the holder's name.
 const MIN_RANDOM_SUFFIX: usize = 8;
@@ -30,7 +30,7 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
         problems.push(Problem::new(reason::PENDING, "the verdict is for an earlier generation of the spec"));
     }
     if verdict != Verdict::NotRequired {
-        problems.extend(registration(lock, status));
+        problems.extend(registration(lock, status, &inherited));
         problems.extend(inherited);
     }
     problems.extend(stopped_owner(status, &problems));
@@ -54,29 +54,63 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
 }
 
 /// The boundaries that refer to the lock but are not listed, and the listed ones that do not exist.
-fn registration(lock: &FencedLock, status: &FencedLockStatus) -> Vec<Problem> {
-    let listed = &lock.spec.write_boundaries;
+fn registration(lock: &FencedLock, status: &FencedLockStatus, inherited: &[Problem]) -> Vec<Problem> {
     let reports_missing = find(&status.conditions, on_lock::BOUNDARY_REGISTERED)
         .is_some_and(|condition| condition.reason == reason::BOUNDARY_MISSING);
-    let problems = status.boundaries.iter().filter_map(|entry| {
-        let name = &entry.name;
-        match (listed.contains(name), entry.type_) {
-            (false, Some(_)) => {
-                let message = format!("WriteBoundary {name:?} refers to this lock: list it in spec.writeBoundaries");
-                let fix = Fix::spec(&json!({"writeBoundaries": [name]}));
-                Some(Problem::new(reason::BOUNDARY_NOT_LISTED, message).with_fix(fix))
-            }
-            (true, None) if reports_missing => {
-                let message = format!(
-                    "this namespace has no WriteBoundary {name:?} that refers to this lock: create it, or remove it \
-                     from spec.writeBoundaries"
-                );
-                Some(Problem::new(reason::BOUNDARY_MISSING, message))
-            }
-            _ => None,
-        }
+    let names = |is_listed: bool| -> Vec<&str> {
+        let entries = status.boundaries.iter().filter(|entry| {
+            lock.spec.write_boundaries.contains(&entry.name) == is_listed
+                && entry.type_.is_none() == is_listed
+        });
+        entries.map(|entry| entry.name.as_str()).collect()
+    };
+    let mut missing = names(true);
+    missing.retain(|name| {
+        reports_missing && inherited.iter().all(|known| known.boundary.as_deref() != Some(name))
     });
-    problems.collect()
+    of_registration(lock, &missing, &names(false))
+}
+
+/// The problems of the listed boundaries that do not exist, and of the `unlisted` ones that refer to the lock.
+pub(super) fn of_registration(lock: &FencedLock, absent: &[&str], unlisted: &[&str]) -> Vec<Problem> {
+    let missing = absent.iter().map(|name| {
+        let meant = typos::nearest(name, unlisted.iter().copied());
+        let message = format!(
+            "this namespace has no WriteBoundary {name:?} that refers to this lock: create it, or remove it from \
+             spec.writeBoundaries{}",
+            meant.map(typos::hint).unwrap_or_default()
+        );
+        let index = lock.spec.write_boundaries.iter().position(|listed| listed == name);
+        let fix = index.zip(meant).and_then(|(index, meant)| {
+            Fix::correction(&[(format!("/spec/writeBoundaries/{index}"), name, meant)])
+        });
+        // A boundary that was deleted by mistake must not disappear from the list.
+        Problem::new(reason::BOUNDARY_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(typos::GUESS)))
+    });
+    let is_meant = |name: &&str| {
+        absent.iter().any(|typed| typos::nearest(typed, unlisted.iter().copied()) == Some(*name))
+    };
+    let unlisted = unlisted.iter().copied().filter(|name| !is_meant(name)).map(|name| {
+        let message = format!("WriteBoundary {name:?} refers to this lock: list it in spec.writeBoundaries");
+        Problem::new(reason::BOUNDARY_NOT_LISTED, message)
+            .with_fix(Fix::spec(&json!({"writeBoundaries": [name]})))
+    });
+    missing.chain(unlisted).collect()
+}
+
+/// The problem of a boundary that `lock` lists, and that refers to `typed`, which is no lock.
+pub fn mistyped_lock(lock: &str, boundary: &str, typed: &str) -> Problem {
+    let message = format!(
+        "spec.lockRef.name is {typed:?}, and there is no such FencedLock. The field is immutable, so recreate the \
+         boundary if it is applied{}",
+        typos::hint(lock)
+    );
+    let fix = Fix::correction(&[("/spec/lockRef/name".to_owned(), typed, lock)]);
+    // Unless the names are similar, the other lock may have been deleted, and its guard may still be in use.
+    let is_typo = typos::nearest(typed, [lock]).is_some();
+    let mut problem = Problem::new(reason::LOCK_NOT_FOUND, message);
+    problem.boundary = Some(boundary.to_owned());
+    problem.with_fix(fix.map(|fix| if is_typo { fix } else { fix.with_caution(typos::GUESS) }))
 }
 
 /// Describes an owner that may not work. It does not repeat a cause that is in `known`.
@@ -116,6 +150,7 @@ fn unexplained_verdict(status: &FencedLockStatus, known: &[Problem]) -> Option<P
             .iter()
             .any(|problem| problem.boundary.is_some() && urgency(&problem.reason) < Priority::Warning),
         reason::NO_BOUNDARY_REGISTERED => has(reason::BOUNDARY_NOT_LISTED),
+        reason::BOUNDARY_MISSING => has(reason::LOCK_NOT_FOUND),
         reason::NOT_ACTIVATED => is_owner_stopped(status) && !known.is_empty(),
         _ => false,
     };

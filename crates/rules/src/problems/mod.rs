@@ -7,11 +7,13 @@ pub mod boundary;
 pub mod coverage;
 mod list;
 pub mod lock;
+pub mod predicted;
 mod setup;
 
 pub use boundary::{Checks, current, of_boundary};
 pub use list::{BOUNDARY_BOUNDS, LOCK_BOUNDS, bounded};
-pub use lock::{holder_name, of_lock};
+pub use lock::{holder_name, mistyped_lock, of_lock};
+pub use setup::secret_names;
 
 #[cfg(test)]
 mod tests;

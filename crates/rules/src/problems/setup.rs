@@ -12,13 +12,11 @@ use fencedlock_core::{
 
 use crate::SetupFault;
 
-/// The problem behind a check that failed with this fault and message. `operator` is the operator's user name, and
-/// `is_keyed` means that the database issues the lock's epochs.
+/// The problem behind a check that failed with this fault and message. `operator` is the operator's user name.
 pub(super) fn problem(
     boundary: &WriteBoundary,
     (fault, cause): (SetupFault, &str),
     operator: Option<&str>,
-    is_keyed: bool,
 ) -> Option<Problem> {
     let secrets = secret_names(&boundary.spec);
     let login = secrets.first()?;
@@ -28,10 +26,7 @@ pub(super) fn problem(
         SetupFault::SecretForbidden => {
             operator.and_then(|user| grant_access(boundary, &namespace, &secrets, user))
         }
-        // Some backends report the statements themselves.
-        SetupFault::PrivilegeMissing if !boundary.spec.declares(|kind| kind.reports_grants) => {
-            print_grants(boundary, &namespace, is_keyed)
-        }
+        // The store's diagnosis has the statements.
         _ if fault.follows_login() => None,
         _ => boundary
             .spec
@@ -56,7 +51,7 @@ pub(super) fn problem(
 }
 
 /// The Secrets of the connection, beginning with that of the login.
-fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
+pub fn secret_names(spec: &WriteBoundarySpec) -> Vec<&str> {
     let Some(connection) = &spec.connection else {
         return spec.url_key().map(|url| url.name.as_str()).into_iter().collect();
     };
@@ -85,16 +80,6 @@ fn grant_access(boundary: &WriteBoundary, namespace: &str, secrets: &[&str], ope
         apply(format!("role {name} --verb=get --resource=secrets {}", names.join(" "))),
         apply(format!("rolebinding {name} --role={name} {subject}")),
     ])
-}
-
-/// Prints the script that an administrator of MySQL or Redis applies.
-fn print_grants(boundary: &WriteBoundary, namespace: &str, is_keyed: bool) -> Option<Fix> {
-    Fix::command([format!(
-        "kubectl get writeboundary {} -n {namespace} -o yaml | fencedlock guard print{} --operator-role \
-         \"${{OPERATOR_USER:?set it to the user that the operator logs in as, then apply the output as an administrator}}\"",
-        shell_quoted(boundary.metadata.name.as_deref()?),
-        if is_keyed { " --database-epochs" } else { "" }
-    )])
 }
 
 /// Stores a URL and a CA that the user supplies in variables. An existing Secret keeps its other keys.

@@ -5,7 +5,13 @@ use fencedlock_core::{
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{SetupFault, coverage::Gaps, fenced::MAY_STILL_REFUSE, finding::Finding, recorded_findings};
+use crate::{
+    SetupFault,
+    coverage::{Gaps, GuardPlan},
+    fenced::MAY_STILL_REFUSE,
+    finding::Finding,
+    recorded_findings,
+};
 
 fn condition(type_: &str, reason: &str, message: &str) -> Value {
     json!({"type": type_, "status": "False", "reason": reason, "message": message,
@@ -49,7 +55,7 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
         "limits": [limit("WritesNotCovered"), limit("FailoverMayForget"), limit("TicketOrderNotChecked")]});
 
     let unguarded = ["public.run_log", "public.mail"].map(str::to_owned).to_vec();
-    let gaps = Gaps { unguarded, unguarded_count: 2, unmatched: vec![0] };
+    let gaps = Gaps { unguarded, unguarded_count: 2, unmatched: vec![0], ..Gaps::default() };
     let found = [
         Finding::bypass(false, "m"),
         Problem::new(reason::PRIVILEGE_MISSING, "m").into(),
@@ -71,9 +77,42 @@ fn a_boundary_lists_everything_at_once_most_urgent_first() {
     let fix = |index: usize| all[index].fix.clone().unwrap();
     let harmless = fix(2).spec.unwrap();
     assert!(harmless.contains("public.mail") && !harmless.contains("run_log"), "{harmless}");
-    assert!(fix(5).command.unwrap().contains(r#""value":"public.run_log""#));
+    assert!(fix(5).json_patch.unwrap().contains(r#""value":"public.run_log""#));
     assert!([2, 3, 5].map(fix).iter().all(|fix| fix.accepts_risk));
     assert_eq!(all[4].fix, None, "only the CLI knows whether the switch is safe");
+}
+
+#[test]
+fn a_forgotten_table_is_guarded_unless_that_locks_out_a_writer() {
+    let status = json!({"verdict": "Unproven", "reason": "LimitNotAccepted", "coverage": {"scope": "s", "writers": ["app"]},
+        "limits": [{"name": "WritesNotCovered", "detail": "m", "accepted": false}]});
+    let mut gaps = Gaps::default();
+    for (name, other_writers) in [("sums", vec![]), ("carts", vec!["web".to_owned()]), ("shedlock", vec![])] {
+        let plan = GuardPlan { other_writers, grants: vec![format!("GRANT {name};")] };
+        gaps.unguarded.push(format!("public.{name}"));
+        gaps.plans.insert(format!("public.{name}"), ("public".to_owned(), name.to_owned(), plan));
+        gaps.unguarded_count += 1;
+    }
+    let all =
+        problems(&postgres("Enforce", &status), &[], &Checks { gaps: Some(&gaps), ..Checks::default() });
+    let [guard, accept] = [0, 1].map(|index| all[index].fix.clone().unwrap());
+    let tables = json!({"postgres": {"tables": [{"schema": "public", "name": "sums"}]}});
+    assert_eq!(
+        (guard.spec, guard.sql, guard.accepts_risk),
+        (Some(tables.to_string()), Some("GRANT sums;".into()), false)
+    );
+    assert!(accept.accepts_risk && accept.spec.unwrap().contains("public.shedlock"), "{all:?}");
+    assert!(all[1].message.contains("public.carts would refuse \"web\""), "{all:?}");
+}
+
+#[test]
+fn a_mistyped_lock_is_not_reported_as_a_missing_boundary() {
+    let status = json!({"verdict": "Unenforced", "reason": "BoundaryMissing", "boundaries": [{"name": "db"}],
+        "conditions": [condition("BoundaryRegistered", "BoundaryMissing", "m")]});
+    assert_eq!(reasons(&lock(&status, Vec::new())), ["BoundaryMissing"]);
+    let all = lock(&status, vec![mistyped_lock("tally", "db", "taly")]);
+    assert_eq!(reasons(&all), ["LockNotFound"]);
+    assert!(all[0].message.ends_with("Did you mean \"tally\"?"), "{all:?}");
 }
 
 #[test]

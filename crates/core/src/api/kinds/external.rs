@@ -27,7 +27,6 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     observes_without_activation: false,
     may_stay_closed: false,
     explains_limits: false,
-    reports_grants: false,
     observation: ObserveBehaviour::Nothing,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: "",

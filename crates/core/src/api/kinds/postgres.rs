@@ -35,7 +35,6 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     observes_without_activation: true,
     may_stay_closed: true,
     explains_limits: false,
-    reports_grants: true,
     observation: ObserveBehaviour::CountsWrites,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: sql::ROLLBACK_CAUSE,

@@ -31,7 +31,6 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     observes_without_activation: false,
     may_stay_closed: false,
     explains_limits: false,
-    reports_grants: false,
     observation: ObserveBehaviour::ListsUsers,
     after_deletion: AfterDeletion::Stays,
     rollback_cause: "server was restarted, restored or failed over",

@@ -30,7 +30,6 @@ pub(super) const TRAITS: BoundaryTraits = BoundaryTraits {
     observes_without_activation: true,
     may_stay_closed: false,
     explains_limits: true,
-    reports_grants: false,
     observation: ObserveBehaviour::WarnsPods,
     after_deletion: AfterDeletion::Opens,
     rollback_cause: "cluster was restored",

@@ -47,8 +47,6 @@ pub struct BoundaryTraits {
     pub may_stay_closed: bool,
     /// Whether the detail of each of its limits names a remedy.
     pub explains_limits: bool,
-    /// Whether its backend reports the statements that grant a missing privilege.
-    pub reports_grants: bool,
     /// What its guard does in mode Observe.
     pub observation: ObserveBehaviour,
     /// What becomes of its guard when the WriteBoundary is deleted.

@@ -92,7 +92,8 @@ impl Runner {
             Ok(report) => report,
             Err(error) => {
                 let voids_proof = matches!(error, ExamineError::VoidsProof(_));
-                let diagnosis = diagnose(&*backend, error.inner().fault()).await.unwrap_or_default();
+                let mut diagnosis = diagnose(&*backend, error.inner().fault()).await.unwrap_or_default();
+                diagnosis.extend(error.inner().problem());
                 return Err(JobFailure { voids_proof, diagnosis, ..error.into_inner().into() });
             }
         };

@@ -1,0 +1,47 @@
+#!/bin/sh
+# Creates the operator's user with a random password, which is stored only in a Secret. Users are not replicated, so repeat it for each node.
+#
+# usage: REDIS_CLIENT='redis-cli -h HOST --user admin' sh database.sh HOST:PORT [CA_FILE]
+#
+# REDIS_CLIENT is the command that logs in to one node as an administrator; put the password into REDISCLI_AUTH. HOST:PORT is the primary, as
+# the operator's pods reach it. With CA_FILE, or with REDIS_SCHEME=rediss for a public CA, the operator uses TLS.
+set -eu
+namespace=NAMESPACE secret=SECRET role=ROLE
+kube() { kubectl --namespace "$namespace" "$@"; }
+redis() { echo "$*" | $client; }
+die() { echo "database.sh: $*" >&2; exit 1; }
+@known_password@
+
+address=${1:?name the primary as HOST:PORT}
+ca_file=${2:-}
+client=${REDIS_CLIENT:?set it to the redis-cli command that logs in as an administrator}
+if [ -n "$ca_file" ]; then scheme=rediss; else scheme=${REDIS_SCHEME:-redis}; fi
+has_secret=$(kube get secret "$secret" --ignore-not-found --output name)
+users=$(redis ACL USERS)
+echo "$users" | grep -qx default || die "REDIS_CLIENT may not list the users: $users"
+has_user=$(echo "$users" | grep -x "$role") || true
+create_secret() {
+  printf %s "$scheme://$role:$password@$address" |
+    kube create secret generic "$secret" --from-file=url=/dev/stdin ${ca_file:+"--from-file=ca.crt=$ca_file"} "$@"
+}
+
+# Other boundaries and nodes may depend on the password of an existing user.
+if [ -z "$has_user" ] || [ -z "$has_secret" ]; then
+  password=$(known_password 'rediss\{0,1\}')
+  [ -n "$password" ] || [ -z "$has_user" ] || die "user $role exists, so its password is unchanged: $no_password"
+  [ -n "$password" ] || [ -z "$has_secret" ] || die "Secret $namespace/$secret has no URL of $role at $address: delete the Secret, or check the address"
+  if [ -z "$password" ]; then
+    password=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
+    [ ${#password} = 48 ] || die "no password could be generated"
+  fi
+  [ -n "$has_secret" ] || create_secret --dry-run=server > /dev/null
+  if [ -z "$has_user" ]; then
+    case $password in *[!a-zA-Z0-9._-]*) die "the password in the Secret has special characters: create user $role on this node yourself" ;; esac
+    [ "$(redis "ACL SETUSER $role reset on >$password @rules@")" = OK ] ||
+      die "the server did not create user $role: log in as an administrator. A managed service does not allow it"
+    [ "$(redis ACL SAVE)" = OK ] ||
+      echo "database.sh: this node has no writable aclfile: declare user $role in its configuration too, or a restart removes it" >&2
+  fi
+  [ -n "$has_secret" ] || create_secret
+fi
+echo "This node has the user $role. The operator's login is in Secret $namespace/$secret."

@@ -1,0 +1,127 @@
+//! Lists everything that a server lacks for its guard, and changes nothing. An examination stops at the first command
+//! that the operator may not run.
+
+use fencedlock_core::api::{Fix, FixExt, LimitName, Problem, ProblemExt, conditions::reason};
+use fencedlock_rules::finding::{Finding, Findings, Reason};
+use fencedlock_store::{ConnectionSource, StoreError, catalogue::Catalogue};
+use redis::Value;
+
+use super::{
+    audit::{
+        acl::{AclUser, ServerCommand},
+        bypass, fixes,
+        patterns::overlap,
+    },
+    backend::Redis,
+    connection::{
+        error::{DriverFault, RedisFailure},
+        server::{RedisServer, RedisSession, args},
+    },
+};
+
+/// The operator works without these rules.
+const OPTIONAL_RULES: [&str; 3] = ["+config|get", "+config|rewrite", "+ping"];
+
+impl Redis {
+    pub(super) async fn run_diagnosis(&self) -> Result<Vec<Problem>, RedisFailure> {
+        match self.read_findings().await {
+            Err(error @ RedisFailure::Command(_))
+                if error.driver_cause() == Some(DriverFault::PermissionDenied) =>
+            {
+                let Some(user) = self.login().await else { return Err(error) };
+                let rules: Vec<_> = fixes::operator_rules().collect();
+                Ok(vec![missing_rules(&user, &rules, ". Until then, nothing else can be checked")])
+            }
+            findings => Ok(findings?.diagnosis()),
+        }
+    }
+
+    async fn read_findings(&self) -> Result<Findings, RedisFailure> {
+        let (primary, mut session) = self.connect().await?;
+        let mut findings = Findings::default();
+        let (commands, all_users) = read_users(&mut session).await?;
+        if commands.iter().all(|command| command.name != "acl|setuser") {
+            findings.push(self.cannot_enforce("it has no command ACL SETUSER").await);
+            return Ok(findings);
+        }
+        let login = self.login().await;
+        if let Some(operator) = all_users.iter().find(|user| Some(&user.name) == login.as_ref()) {
+            let is_needed = |rule: &&str| {
+                !OPTIONAL_RULES.contains(rule) && (primary.names.in_cluster || !rule.starts_with("+cluster"))
+            };
+            let missing: Vec<_> = fixes::operator_rules()
+                .filter(is_needed)
+                .filter(|rule| !has_rule(operator, &commands, rule))
+                .collect();
+            findings
+                .extend((!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()));
+        }
+        let (mut users, risk) = self.audit_node(&primary, &mut session).await?;
+        findings.add(&Reason::NotDurable, risk);
+        for (node, session) in primary.server.connect_to_others(&primary.topology.replicas).await {
+            match async { self.audit_node(&primary, &mut session?).await }.await {
+                Ok((found, risk)) => {
+                    users.extend(found);
+                    findings.add(&Reason::NotDurable, risk.map(|risk| format!("{node}: {risk}")));
+                }
+                Err(error) => findings.push(Finding::limit(
+                    LimitName::FailoverMayForget,
+                    format!("{node} could not be checked ({error}): allow the operator to connect and log in to every node"),
+                )),
+            }
+        }
+        users.sort_by(|a, b| a.name.cmp(&b.name));
+        users.dedup();
+        let exempt = self.exempt_users();
+        let (bypasses, shared) = bypass::findings(&users, &exempt);
+        findings.extend(bypasses.into_iter().chain(bypass::default_user_limit(&users, &exempt)));
+        findings.add(&Reason::TargetShared, shared);
+        Ok(findings)
+    }
+}
+
+fn missing_rules(user: &str, rules: &[&str], consequence: &str) -> Problem {
+    let message = format!(
+        "the operator's user {user:?} needs {}: grant that on every node{consequence}",
+        rules.join(" ")
+    );
+    Problem::new(reason::PRIVILEGE_MISSING, message).with_fix(Fix::sql(fixes::grant(user, rules)))
+}
+
+/// Whether a user has what one of the operator's rules gives.
+fn has_rule(user: &AclUser, commands: &[ServerCommand], rule: &str) -> bool {
+    let Some(name) = rule.strip_prefix('+') else {
+        let mut patterns = user.selectors.iter().flat_map(|selector| &selector.writable);
+        return patterns.any(|pattern| overlap(pattern, rule.trim_start_matches('~')));
+    };
+    let is_selected = |command: &&ServerCommand| {
+        command.name.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('|'))
+    };
+    commands
+        .iter()
+        .filter(is_selected)
+        .all(|command| user.selectors.iter().any(|selector| selector.allows(command)))
+}
+
+async fn read_users(session: &mut RedisSession) -> Result<(Vec<ServerCommand>, Vec<AclUser>), RedisFailure> {
+    let commands = ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
+    let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
+    Ok((commands, lines.iter().map(|line| AclUser::parse(line)).collect::<Result<_, _>>()?))
+}
+
+/// Reads the administrators of a server, for `fencedlock init`: the named users with a password that may manage users.
+///
+/// # Errors
+/// When the server cannot be reached, or the user may not list the others.
+pub async fn catalogue(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
+    let mut session = RedisServer::find(&access.clone().into(), None).await?.session().await?;
+    let (commands, users) = read_users(&mut session).await?;
+    let is_administrator = |user: &AclUser| {
+        user.name != "default"
+            && !user.is_disabled
+            && !user.is_passwordless
+            && has_rule(user, &commands, "+acl|setuser")
+    };
+    let administrators = users.into_iter().filter(is_administrator).map(|user| user.name).collect();
+    Ok(Catalogue { administrators, ..Catalogue::default() })
+}

@@ -1,0 +1,203 @@
+//! The problems that the operator would find once manifests are applied, for `fencedlock check --filename`.
+//!
+//! Start with [`Namespace`]. The steps that every new boundary goes through, such as mode Observe, are left out.
+
+use fencedlock_core::api::{
+    BoundaryVerdict, Coverage, Extended, FencedLock, Limit, LimitName, Problem, ProblemExt, WriteBoundary,
+    WriteBoundaryStatus,
+    conditions::{Truth, reason},
+    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
+};
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+
+use super::{
+    boundary::{Checks, add_if_new, fix_for, of_boundary},
+    list::{self, Priority, urgency},
+    lock::{mistyped_lock, of_registration},
+    setup,
+};
+use crate::{
+    SetupFault,
+    acceptance::{ExpiryState, WARNING_PERIOD, expiry_state, is_accepted},
+    boundary::{self, BoundaryEvaluation, BoundaryVerdictInput, Evidence, LockState},
+    coverage::{Gaps, limit_detail},
+    finding::{Finding, Findings},
+    lock::{self, BoundaryLookup, LockVerdictInput, OwnerUnique, PresentBoundary, RequiredBoundary},
+    transactions,
+};
+
+/// The valid locks and boundaries that a namespace would have.
+#[derive(Debug)]
+pub struct Namespace {
+    pub locks: Vec<FencedLock>,
+    pub boundaries: Vec<Extended<WriteBoundary>>,
+    pub now: Timestamp,
+}
+
+/// What was read from a boundary's Secrets and store.
+#[derive(Debug, Default)]
+pub struct StoreReading {
+    /// The result of the backend's diagnosis.
+    pub diagnosis: Vec<Problem>,
+    /// The mistakes that would stop the operator's checks, each with its message.
+    pub faults: Vec<(SetupFault, String)>,
+    pub coverage: Option<(Coverage, Gaps)>,
+    /// The operator's user name in Kubernetes.
+    pub operator: Option<String>,
+}
+
+impl Namespace {
+    pub fn lock(&self, name: &str) -> Option<&FencedLock> {
+        self.locks.iter().find(|lock| lock.name_any() == name)
+    }
+
+    /// The problems of one of its boundaries.
+    pub fn of_boundary(&self, boundary: &Extended<WriteBoundary>, reading: &StoreReading) -> Vec<Problem> {
+        let (spec, operator) = (&boundary.spec, reading.operator.as_deref());
+        let faults = reading
+            .faults
+            .iter()
+            .filter_map(|(fault, cause)| setup::problem(boundary, (*fault, cause), operator));
+        let mut findings: Findings =
+            faults.chain(reading.diagnosis.iter().cloned()).map(Finding::from).collect();
+        let (coverage, gaps) = reading.coverage.as_ref().map(|(coverage, gaps)| (coverage, gaps)).unzip();
+        let uncovered = coverage.and_then(limit_detail);
+        findings.extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
+        findings.extend(transactions::limit(spec));
+        let limit =
+            |(name, _)| Limit { name, detail: String::new(), accepted: is_accepted(spec, name, self.now) };
+        let status = WriteBoundaryStatus {
+            limits: findings.limits().map(limit).collect(),
+            coverage: coverage.cloned(),
+            ..WriteBoundaryStatus::default()
+        };
+        let mut other_locks: Vec<_> = self.locks.iter().map(ResourceExt::name_any).collect();
+        if other_locks.contains(&spec.lock_ref.name) {
+            other_locks.clear();
+        }
+        let checks =
+            Checks { is_examined: true, gaps, operator, other_locks: &other_locks, ..Checks::default() };
+        let mut problems = of_boundary(boundary, &status, &findings, &checks);
+
+        let evaluation = self.evaluate(boundary);
+        let is_fault = evaluation.verdict < BoundaryVerdict::RiskAccepted;
+        let of_verdict = is_fault.then_some((evaluation.reason, evaluation.message));
+        for (reason, message) in of_verdict.into_iter().chain(self.expiry(boundary)) {
+            add_if_new(&mut problems, Problem::new(reason, message).with_fix(fix_for(boundary, reason)));
+        }
+        problems.retain(|problem| urgency(&problem.reason) != Priority::NextStep);
+        list::sort(&mut problems, |_| false);
+        problems.into_iter().map(|problem| at(boundary, problem)).collect()
+    }
+
+    fn expiry(&self, boundary: &WriteBoundary) -> Option<(&'static str, String)> {
+        let accepted = boundary.spec.risk_acceptance.as_ref()?;
+        let reason = match expiry_state(accepted, self.now, WARNING_PERIOD).0 {
+            ExpiryState::Lasts => return None,
+            ExpiryState::EndsSoon => reason::RISK_ACCEPTANCE_EXPIRES_SOON,
+            ExpiryState::Ended => reason::RISK_ACCEPTANCE_EXPIRED,
+        };
+        Some((
+            reason,
+            format!("spec.riskAcceptance.expires is {}: renew it, or remove the cause", accepted.expires.0),
+        ))
+    }
+
+    /// The verdict that follows from the specs alone.
+    fn evaluate(&self, boundary: &Extended<WriteBoundary>) -> BoundaryEvaluation {
+        let spec = &boundary.spec;
+        let lock = self.lock(&spec.lock_ref.name);
+        let error =
+            lock.and_then(|lock| transactions::lock_error(&lock.spec, spec, &boundary.additions.spec));
+        let targets = spec.targets();
+        let rival = self.boundaries.iter().find(|other| {
+            other.spec.lock_ref != spec.lock_ref
+                && other.spec.targets().iter().any(|target| targets.contains(target))
+        });
+        boundary::evaluate(&BoundaryVerdictInput {
+            spec,
+            field_errors: error.as_slice(),
+            target_shared: rival.and_then(|rival| rival.object.metadata.name.as_deref()),
+            lock: &lock.map_or(LockState::NotFound, |lock| LockState::seen_from(spec, &lock.spec, None)),
+            evidence: &Evidence::Unseen,
+            now: self.now,
+        })
+    }
+
+    /// The problems of one of its locks, apart from those of the lock's boundaries.
+    pub fn of_lock(&self, lock: &FencedLock) -> Vec<Problem> {
+        let (name, listed) = (lock.name_any(), &lock.spec.write_boundaries);
+        let own: Vec<_> =
+            self.boundaries.iter().filter(|boundary| boundary.spec.lock_ref.name == name).collect();
+        let names: Vec<_> =
+            own.iter().filter_map(|boundary| boundary.object.metadata.name.as_deref()).collect();
+        let (mut problems, mut missing) = (Vec::new(), Vec::new());
+        for wanted in listed.iter().map(String::as_str).filter(|wanted| !names.contains(wanted)) {
+            let found = self.boundaries.iter().find(|boundary| boundary.object.name_any() == wanted);
+            match found
+                .map(|boundary| &boundary.spec.lock_ref.name)
+                .filter(|typed| self.lock(typed).is_none())
+            {
+                Some(typed) => problems.push(mistyped_lock(&name, wanted, typed)),
+                None => missing.push(wanted),
+            }
+        }
+        let unlisted: Vec<_> =
+            names.iter().copied().filter(|name| listed.iter().all(|listed| listed != name)).collect();
+        problems.extend(of_registration(lock, &missing, &unlisted));
+        problems.extend(self.of_coordinator(lock, &own, problems.is_empty()));
+        problems
+    }
+
+    /// The verdict of a lock, if the lock itself causes it.
+    fn of_coordinator(
+        &self,
+        lock: &FencedLock,
+        own: &[&Extended<WriteBoundary>],
+        is_registered: bool,
+    ) -> Option<Problem> {
+        let required = own.iter().map(|boundary| RequiredBoundary {
+            name: boundary.object.name_any(),
+            listed: true,
+            found: BoundaryLookup::Present(PresentBoundary {
+                type_: boundary.spec.type_,
+                judgement: self.evaluate(boundary),
+                needs_activation: lock.spec.waits_for(&boundary.spec),
+                by_pod: false,
+            }),
+        });
+        let lease = |lock: &FencedLock| lock.spec.coordinator.lease.as_ref().map(|lease| lease.name.clone());
+        // A lock that is not applied yet has no creation time, and is the newest.
+        let age = |lock: &FencedLock| {
+            (lock.creation_timestamp().map_or(Timestamp::MAX, |time| time.0), lock.name_any())
+        };
+        let older = self
+            .locks
+            .iter()
+            .find(|other| lease(lock).is_some() && lease(other) == lease(lock) && age(other) < age(lock));
+        let evaluation = lock::evaluate(&LockVerdictInput {
+            class: lock.spec.class,
+            external_token: lock.spec.compared_token(own.iter().map(|boundary| &boundary.spec)),
+            contract: lock.spec.contract,
+            field_errors: &[],
+            lease_shared_with: older.and_then(|older| older.metadata.name.as_deref()),
+            boundaries: &required.collect::<Vec<_>>(),
+            behind: &[],
+            stuck: None,
+            owner: &OwnerUnique { status: Truth::Unknown, reason: reason::NOBODY, message: String::new() },
+            went_back: None,
+        });
+        let is_own = match evaluation.reason {
+            reason::NO_BOUNDARY_REGISTERED => is_registered,
+            reason::COORDINATOR_GETS_NO_GRANTS | reason::LEASE_SHARED | reason::TOKEN_NOT_ORDERED => true,
+            _ => false,
+        };
+        is_own.then(|| Problem::new(evaluation.reason, evaluation.message))
+    }
+}
+
+fn at(boundary: &WriteBoundary, mut problem: Problem) -> Problem {
+    problem.boundary.clone_from(&boundary.metadata.name);
+    problem
+}

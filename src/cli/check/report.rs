@@ -1,0 +1,81 @@
+//! Prints the results of `check --filename`. Pure.
+
+use std::fmt::Write as _;
+
+use fencedlock_core::util::text::{plural, printable};
+use k8s_openapi::jiff::Timestamp;
+
+use super::trial::Results;
+use crate::cli::{
+    failure::{EXIT_ERROR, EXIT_PROBLEM_FOUND},
+    support::fix_script::{self, title},
+};
+
+/// The number of problems, and of checks that could not run.
+fn counts(results: &Results) -> (usize, usize) {
+    results.values().fold((0, 0), |(problems, unknown), result| {
+        (problems + result.problems.len(), unknown + result.unknown.len())
+    })
+}
+
+pub(super) fn exit_code(results: &Results) -> u8 {
+    match counts(results) {
+        (0, 0) => 0,
+        (0, _) => EXIT_ERROR,
+        _ => EXIT_PROBLEM_FOUND,
+    }
+}
+
+pub(super) fn problems(results: &Results) -> String {
+    let mut text = String::new();
+    // Writing to a String cannot fail.
+    for (lock, result) in results {
+        let state = match result.problems.len() {
+            0 if result.unknown.is_empty() => "ok".to_owned(),
+            0 => "unknown".to_owned(),
+            count => plural(count, "problem"),
+        };
+        let _ = writeln!(text, "Lock {}: {state}", printable(lock));
+        for (number, problem) in (1..).zip(&result.problems) {
+            let _ = writeln!(text, "{number:>3}. {}\n     {}", title(problem), printable(&problem.message));
+        }
+        for cause in &result.unknown {
+            let _ = writeln!(text, "  Could not check {}", printable(cause));
+        }
+        for name in &result.unexamined {
+            let _ = writeln!(
+                text,
+                "  Write boundary {}: only its spec was checked. The operator examines the rest.",
+                printable(name)
+            );
+        }
+    }
+    let has_fix = results.values().flat_map(|result| &result.problems).any(|problem| problem.fix.is_some());
+    let summary = match counts(results) {
+        (0, 0) => {
+            "No problem was found, and nothing was changed. The proof follows once the manifests are applied."
+                .to_owned()
+        }
+        (0, unknown) => format!("{} could not run.", plural(unknown, "test")),
+        (count, _) if has_fix => {
+            format!("Found {}. For the statements, commands and YAML, add --fixes.", plural(count, "problem"))
+        }
+        (count, _) => format!("Found {}.", plural(count, "problem")),
+    };
+    format!("{text}\n{summary}\n")
+}
+
+pub(super) fn fixes(results: &Results, now: Timestamp) -> String {
+    let scripts = results.iter().map(|(lock, result)| {
+        let caveat = if result.unknown.is_empty() {
+            ""
+        } else {
+            "# A test could not run. Run the command without --fixes.\n"
+        };
+        if result.problems.is_empty() && !result.unknown.is_empty() {
+            return caveat.to_owned();
+        }
+        fix_script::render(lock, &result.declarations, &result.problems, now) + caveat
+    });
+    scripts.collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,204 @@
+//! Reads a boundary's Secrets from the manifests or with the caller's permissions, and asks whether the operator may.
+
+use std::{collections::BTreeMap, future, str::FromStr};
+
+use fencedlock_client::apiserver;
+use fencedlock_rules::rbac::{RbacPermission, allows};
+use http::{Request, Response, StatusCode};
+use k8s_openapi::{
+    ByteString,
+    api::{
+        authorization::v1::{LocalSubjectAccessReview, ResourceAttributes, SubjectAccessReviewSpec},
+        core::v1::Secret,
+        rbac::v1::{ClusterRole, PolicyRule, Role, RoleBinding},
+    },
+};
+use kube::{Api, Client, api::PostParams, client::Body};
+use serde_json::json;
+
+use super::manifests::Manifest;
+
+/// The value of `--address`.
+#[derive(Clone, Debug)]
+pub(super) struct Address {
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+impl FromStr for Address {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts =
+            text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', '@', '?']));
+        let address =
+            parts.and_then(|(host, port)| Some(Self { host: host.to_owned(), port: port.parse().ok()? }));
+        address.ok_or("use HOST:PORT, such as localhost:5432")
+    }
+}
+
+impl Address {
+    /// The same URL with this address. `None` if the text is no URL.
+    fn replace_in(&self, url: &str) -> Option<String> {
+        let (scheme, rest) = url.split_once("://")?;
+        let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        let login = authority.rfind('@').map_or("", |at| &authority[..=at]);
+        Some(format!("{scheme}://{login}{}:{}{path}", self.host, self.port))
+    }
+}
+
+/// The Secrets of one namespace, as they would be once the manifests are applied.
+pub(super) struct Secrets<'a> {
+    pub(super) client: &'a Client,
+    pub(super) manifests: &'a [Manifest],
+    pub(super) namespace: &'a str,
+}
+
+impl Secrets<'_> {
+    fn declared(&self, kind: &'static str) -> impl Iterator<Item = &Manifest> {
+        let is_visible =
+            move |manifest: &&Manifest| kind.starts_with("Cluster") || manifest.namespace() == self.namespace;
+        self.manifests.iter().filter(move |manifest| manifest.kind() == kind).filter(is_visible)
+    }
+
+    async fn read(&self, name: &str) -> Result<Option<Secret>, String> {
+        let Some(manifest) = self.declared("Secret").find(|manifest| manifest.name() == name) else {
+            let secret = Api::namespaced(self.client.clone(), self.namespace).get_opt(name).await;
+            return secret.map_err(|error| {
+                format!("Secret {name:?} cannot be read: {}", apiserver::error_message(&error))
+            });
+        };
+        let mut secret: Secret =
+            manifest.parse().ok_or_else(|| format!("{} is not a valid Secret", manifest.place))?;
+        let texts = secret.string_data.take().into_iter().flatten();
+        secret
+            .data
+            .get_or_insert_default()
+            .extend(texts.map(|(key, text)| (key, ByteString(text.into_bytes()))));
+        Ok(Some(secret))
+    }
+
+    /// A client that knows only these Secrets, so that no backend can reach the cluster.
+    pub(super) async fn client_for(
+        &self,
+        names: &[&str],
+        address: Option<&Address>,
+    ) -> Result<Client, String> {
+        let mut bodies = BTreeMap::new();
+        for name in names {
+            let Some(mut secret) = self.read(name).await? else { continue };
+            for value in secret.data.iter_mut().flat_map(BTreeMap::values_mut) {
+                if let Some(url) =
+                    address.and_then(|address| address.replace_in(str::from_utf8(&value.0).ok()?))
+                {
+                    value.0 = url.into_bytes();
+                }
+            }
+            bodies.insert(
+                format!("/api/v1/namespaces/{}/secrets/{name}", self.namespace),
+                json!(secret).to_string(),
+            );
+        }
+        let answer = move |request: Request<Body>| {
+            let not_found =
+                json!({"status": "Failure", "reason": "NotFound", "message": "not found", "code": 404});
+            let (status, body) = match bodies.get(request.uri().path()) {
+                Some(body) => (StatusCode::OK, body.clone()),
+                None => (StatusCode::NOT_FOUND, not_found.to_string()),
+            };
+            future::ready(Response::builder().status(status).body(Body::from(body.into_bytes())))
+        };
+        Ok(Client::new(tower::service_fn(answer), self.namespace))
+    }
+
+    /// Whether a ServiceAccount may read the Secret now, or would through a binding in the manifests.
+    pub(super) async fn are_readable_by(
+        &self,
+        (home, account): (&str, &str),
+        name: &str,
+    ) -> Result<bool, String> {
+        let user = format!("system:serviceaccount:{home}:{account}");
+        let permission = RbacPermission::new(&["get"], "", "secrets").within(self.namespace).named(name);
+        // Both kinds have the same fields.
+        for manifest in self.declared("RoleBinding").chain(self.declared("ClusterRoleBinding")) {
+            let mut object = manifest.object.clone();
+            object["kind"] = "RoleBinding".into();
+            let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else { continue };
+            let is_bound = binding.subjects.iter().flatten().any(|subject| match subject.kind.as_str() {
+                "ServiceAccount" => {
+                    subject.name == account && subject.namespace.as_deref().unwrap_or(self.namespace) == home
+                }
+                kind => kind == "User" && subject.name == user,
+            });
+            if is_bound && self.rules_of(&binding).await.iter().any(|rule| allows(rule, &permission)) {
+                return Ok(true);
+            }
+        }
+        let attributes = ResourceAttributes {
+            verb: Some("get".to_owned()),
+            resource: Some("secrets".to_owned()),
+            namespace: Some(self.namespace.to_owned()),
+            name: Some(name.to_owned()),
+            ..ResourceAttributes::default()
+        };
+        let groups = [
+            "system:authenticated".to_owned(),
+            "system:serviceaccounts".to_owned(),
+            format!("system:serviceaccounts:{home}"),
+        ];
+        let spec = SubjectAccessReviewSpec {
+            user: Some(user),
+            groups: Some(groups.into()),
+            resource_attributes: Some(attributes),
+            ..SubjectAccessReviewSpec::default()
+        };
+        let review = LocalSubjectAccessReview { spec, ..LocalSubjectAccessReview::default() };
+        let answer = Api::namespaced(self.client.clone(), self.namespace)
+            .create(&PostParams::default(), &review)
+            .await;
+        let answer = answer.map_err(|error| {
+            format!(
+                "it is unknown whether the operator may read Secret {name:?}: {}",
+                apiserver::error_message(&error)
+            )
+        })?;
+        Ok(answer.status.is_some_and(|status| status.allowed))
+    }
+
+    /// Empty if the role cannot be read.
+    async fn rules_of(&self, binding: &RoleBinding) -> Vec<PolicyRule> {
+        let (name, is_local) = (&binding.role_ref.name, binding.role_ref.kind == "Role");
+        let declared =
+            self.declared(if is_local { "Role" } else { "ClusterRole" }).find(|role| role.name() == name);
+        let rules = match declared {
+            Some(role) => serde_json::from_value(role.object["rules"].clone()).ok(),
+            None if is_local => Api::<Role>::namespaced(self.client.clone(), self.namespace)
+                .get(name)
+                .await
+                .ok()
+                .and_then(|role| role.rules),
+            None => {
+                Api::<ClusterRole>::all(self.client.clone()).get(name).await.ok().and_then(|role| role.rules)
+            }
+        };
+        rules.unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_replaces_only_the_host_and_the_port() {
+        let address: Address = "localhost:1".parse().unwrap();
+        for (url, expected) in [
+            ("postgresql://a:b@db:5432/x?y=@", Some("postgresql://a:b@localhost:1/x?y=@")),
+            ("redis://cache", Some("redis://localhost:1")),
+            ("a password", None),
+        ] {
+            assert_eq!(address.replace_in(url).as_deref(), expected);
+        }
+        assert!(["db", ":1", "a@b:1", "db:x"].iter().all(|text| text.parse::<Address>().is_err()));
+    }
+}

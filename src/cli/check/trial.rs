@@ -1,0 +1,268 @@
+//! Finds the problems of the locks and boundaries in manifests.
+//!
+//! One mistake can hide the next, as a mistyped key of a Secret hides the whole store. So a trial applies the fixes of
+//! the spec in memory, and looks again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fencedlock_client::apiserver;
+use fencedlock_core::api::{
+    Extended, FencedLock, Fix, Problem, ProblemExt, WriteBoundary, conditions::reason, named_lock,
+};
+use fencedlock_init::NamespacedName;
+use fencedlock_rules::{problems::predicted::Namespace, schema, spec_changes};
+use k8s_openapi::jiff::Timestamp;
+use kube::{
+    Api, Client,
+    api::{ApiResource, DynamicObject, ListParams},
+};
+use serde_json::{Value, json};
+
+use super::{
+    gather,
+    manifests::{BOUNDARY, LOCK, Manifest},
+    secrets::{Address, Secrets},
+    store::{Stores, is_diagnosed},
+};
+use crate::cli::{
+    failure::Failure,
+    support::fix_script::{Declaration, Declarations},
+};
+
+/// A lock's name, a Secret's key, a role and a table can each hide the next.
+const MAX_PASSES: usize = 6;
+/// The namespace and the ServiceAccount of the chart's default installation.
+const DEFAULT_OPERATOR: &str = "fencedlock";
+
+/// The kind and name of a lock or a boundary.
+type Key = (&'static str, String);
+
+/// What was found for a lock and its boundaries.
+#[derive(Default)]
+pub(super) struct LockResult {
+    /// The objects as they were given.
+    pub(super) declarations: Declarations,
+    pub(super) problems: Vec<Problem>,
+    /// Why a check could not run.
+    pub(super) unknown: Vec<String>,
+    /// The boundaries of which only the spec can be checked before they are applied.
+    pub(super) unexamined: Vec<String>,
+}
+
+/// The results by `namespace/lock`.
+pub(super) type Results = BTreeMap<String, LockResult>;
+
+pub(super) struct Trial<'a> {
+    pub(super) client: &'a Client,
+    pub(super) manifests: &'a [Manifest],
+    pub(super) address: Option<&'a Address>,
+    pub(super) operator: Option<&'a NamespacedName>,
+    pub(super) now: Timestamp,
+}
+
+/// The result of one look at a namespace.
+#[derive(Default)]
+struct Pass {
+    /// Each problem with the object that its fix changes.
+    problems: Vec<(Key, Problem)>,
+    unknown: Vec<(Key, String)>,
+}
+
+impl Trial<'_> {
+    pub(super) async fn run(&self) -> Result<Results, Failure> {
+        let declarations = self.manifests.iter().filter(|manifest| manifest.is_declaration());
+        let mut results = Results::new();
+        for namespace in declarations.map(Manifest::namespace).collect::<BTreeSet<_>>() {
+            let given = self.declarations(namespace).await?;
+            let (pass, corrected) = self.follow_fixes(namespace, &given).await;
+            results.extend(
+                by_lock(given, &corrected, pass)
+                    .into_iter()
+                    .map(|(lock, result)| (format!("{namespace}/{lock}"), result)),
+            );
+        }
+        Ok(results)
+    }
+
+    /// The locks and boundaries that the namespace would have.
+    async fn declarations(&self, namespace: &str) -> Result<BTreeMap<Key, Declaration>, Failure> {
+        let mut all = BTreeMap::new();
+        for (kind, resource) in [
+            (LOCK, ApiResource::erase::<FencedLock>(&())),
+            (BOUNDARY, ApiResource::erase::<WriteBoundary>(&())),
+        ] {
+            let api = Api::<DynamicObject>::namespaced_with(self.client.clone(), namespace, &resource);
+            let applied = match apiserver::list_all(&api, ListParams::default()).await {
+                // The CRDs may be installed later.
+                Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
+                applied => applied.map_err(|error| {
+                    Failure::Other(format!(
+                        "kind {kind} cannot be listed in namespace {namespace}: {}",
+                        apiserver::error_message(&error)
+                    ))
+                })?,
+            };
+            for applied in applied {
+                let mut object = json!(applied);
+                (object["apiVersion"], object["kind"]) = (json!(resource.api_version), json!(kind));
+                all.insert(
+                    (kind, applied.metadata.name.unwrap_or_default()),
+                    Declaration { object, place: None },
+                );
+            }
+            let is_own = |manifest: &&Manifest| {
+                manifest.is_declaration() && manifest.kind() == kind && manifest.namespace() == namespace
+            };
+            for manifest in self.manifests.iter().filter(is_own) {
+                let (key, mut object) = ((kind, manifest.name().to_owned()), manifest.object.clone());
+                if let Some(applied) = all.get(&key) {
+                    object["metadata"]["creationTimestamp"] =
+                        applied.object["metadata"]["creationTimestamp"].clone();
+                }
+                all.insert(key, Declaration { object, place: Some(manifest.place.clone()) });
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the problems whose fixes it has followed together with those that remain, and the corrected objects.
+    async fn follow_fixes(
+        &self,
+        namespace: &str,
+        given: &BTreeMap<Key, Declaration>,
+    ) -> (Pass, BTreeMap<Key, Value>) {
+        let operator = match self.operator {
+            Some(NamespacedName { namespace, name }) => {
+                Some((namespace.clone().unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()), name.clone()))
+            }
+            None => gather::operator_of(self.client, namespace).await,
+        };
+        let stores = Stores {
+            secrets: Secrets { client: self.client, manifests: self.manifests, namespace },
+            address: self.address,
+            operator: operator
+                .as_ref()
+                .map_or((DEFAULT_OPERATOR, DEFAULT_OPERATOR), |(home, account)| (home, account)),
+        };
+        let mut objects: BTreeMap<_, _> =
+            given.iter().map(|(key, given)| (key.clone(), given.object.clone())).collect();
+        let mut followed = Vec::new();
+        let mut passes = 0;
+        loop {
+            passes += 1;
+            let mut pass = self.look(&stores, given, &objects).await;
+            let next: Vec<_> = pass
+                .problems
+                .iter()
+                .filter(|(_, problem)| problem.fix.as_ref().is_some_and(is_followed))
+                .cloned()
+                .collect();
+            let mut changed = objects.clone();
+            for (key, object) in &mut changed {
+                let fixes: Vec<_> = next
+                    .iter()
+                    .filter(|(owner, _)| owner == key)
+                    .filter_map(|(_, problem)| problem.fix.as_ref())
+                    .collect();
+                spec_changes::apply(object, &fixes);
+            }
+            if changed == objects || passes == MAX_PASSES {
+                followed.append(&mut pass.problems);
+                return (Pass { problems: followed, ..pass }, objects);
+            }
+            followed.extend(next);
+            objects = changed;
+        }
+    }
+
+    async fn look(
+        &self,
+        stores: &Stores<'_>,
+        given: &BTreeMap<Key, Declaration>,
+        objects: &BTreeMap<Key, Value>,
+    ) -> Pass {
+        let is_given = |key: &Key| given.get(key).is_some_and(|declaration| declaration.place.is_some());
+        let mut pass = Pass::default();
+        let mut namespace = Namespace { locks: Vec::new(), boundaries: Vec::new(), now: self.now };
+        for (key, object) in objects {
+            let mut errors: Vec<_> = schema::check(key.0, object).iter().map(ToString::to_string).collect();
+            let parsed = if key.0 == LOCK {
+                serde_json::from_value(object.clone()).map(|lock| namespace.locks.push(lock))
+            } else {
+                serde_json::from_value(object.clone()).map(|mut boundary: Extended<WriteBoundary>| {
+                    stores.redirect(&mut boundary.object);
+                    namespace.boundaries.push(boundary);
+                })
+            };
+            errors.extend(parsed.err().filter(|_| errors.is_empty()).map(|error| error.to_string()));
+            let invalid = errors
+                .into_iter()
+                .filter(|_| is_given(key))
+                .map(|error| Problem::new(reason::FIELD_INVALID, error));
+            pass.problems.extend(invalid.map(|problem| (key.clone(), problem)));
+        }
+        for lock in &namespace.locks {
+            let key = (LOCK, lock.metadata.name.clone().unwrap_or_default());
+            let has_given_boundary = objects.iter().any(|(boundary, object)| {
+                is_given(boundary)
+                    && boundary.0 == BOUNDARY
+                    && (named_lock(object) == Some(&key.1)
+                        || lock.spec.write_boundaries.contains(&boundary.1))
+            });
+            if is_given(&key) || has_given_boundary {
+                let owner = |problem: &Problem| {
+                    problem.boundary.clone().map_or_else(|| key.clone(), |name| (BOUNDARY, name))
+                };
+                pass.problems
+                    .extend(namespace.of_lock(lock).into_iter().map(|problem| (owner(&problem), problem)));
+            }
+        }
+        for boundary in &namespace.boundaries {
+            let key = (BOUNDARY, boundary.object.metadata.name.clone().unwrap_or_default());
+            if is_given(&key) {
+                let (reading, unknown) = stores.read(&namespace, boundary).await;
+                pass.problems.extend(
+                    namespace
+                        .of_boundary(boundary, &reading)
+                        .into_iter()
+                        .map(|problem| (key.clone(), problem)),
+                );
+                pass.unknown.extend(unknown.into_iter().map(|cause| (key.clone(), cause)));
+            }
+        }
+        pass
+    }
+}
+
+/// Whether a fix corrects a name or safely adds to the spec.
+fn is_followed(fix: &Fix) -> bool {
+    fix.json_patch.is_some() && (fix.caution.is_some() || !fix.accepts_risk)
+        || fix.spec.is_some() && !fix.accepts_risk
+}
+
+/// Assigns the given objects, and those that have a problem, to the name of their lock.
+fn by_lock(given: BTreeMap<Key, Declaration>, corrected: &BTreeMap<Key, Value>, pass: Pass) -> Results {
+    let lock_of = |key: &Key| {
+        corrected.get(key).filter(|_| key.0 == BOUNDARY).and_then(named_lock).unwrap_or(&key.1).to_owned()
+    };
+    let boundary = |key: &Key| (key.0 == BOUNDARY).then(|| key.1.clone());
+    let mut results = Results::new();
+    for (key, declaration) in given {
+        if declaration.place.is_some() || pass.problems.iter().any(|(owner, _)| *owner == key) {
+            let result = results.entry(lock_of(&key)).or_default();
+            let parsed = serde_json::from_value::<WriteBoundary>(declaration.object.clone())
+                .ok()
+                .filter(|_| key.0 == BOUNDARY);
+            result.unexamined.extend(parsed.filter(|parsed| !is_diagnosed(parsed)).map(|_| key.1.clone()));
+            result.declarations.insert(boundary(&key), declaration);
+        }
+    }
+    for (key, mut problem) in pass.problems {
+        problem.boundary = boundary(&key);
+        results.entry(lock_of(&key)).or_default().problems.push(problem);
+    }
+    for (key, cause) in pass.unknown {
+        results.entry(lock_of(&key)).or_default().unknown.push(format!("write boundary {}: {cause}", key.1));
+    }
+    results
+}

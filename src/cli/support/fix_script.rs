@@ -1,0 +1,397 @@
+//! Renders the fixes of a lock's problems as a shell script, for `--fixes`. Pure.
+//!
+//! Text from a spec or a store is always quoted or in a here-document, and never in a comment, because some shells
+//! run a pasted comment. A fix that is not plainly safe follows `echo … ||`, so it runs only after an edit.
+
+use std::collections::BTreeMap;
+
+use fencedlock_core::{
+    api::{Fix, Problem},
+    util::text::{printable, shell_quoted},
+};
+use fencedlock_rules::spec_changes::{difference, extend};
+use k8s_openapi::jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::spec_patch::{self, yaml};
+
+/// A grant that fails must stop the patch that needs it. An interactive shell would exit too.
+const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
+
+/// An object that fixes may change.
+pub(crate) struct Declaration {
+    /// The whole object.
+    pub(crate) object: Value,
+    /// The file and line of its manifest. `None` if it is in the cluster.
+    pub(crate) place: Option<String>,
+}
+
+/// The lock under `None`, and each of its boundaries under its name, as in [`Problem::boundary`].
+pub(crate) type Declarations = BTreeMap<Option<String>, Declaration>;
+
+/// What a person has to decide before a fix runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Review<'a> {
+    None,
+    Caution(&'a str),
+    Risk,
+}
+
+impl<'a> Review<'a> {
+    fn of(fix: &'a Fix) -> Self {
+        match &fix.caution {
+            Some(caution) => Self::Caution(caution),
+            None if fix.accepts_risk => Self::Risk,
+            None => Self::None,
+        }
+    }
+
+    /// A caution concerns the statements, if there are any. The change of the spec is then their alternative.
+    fn of_spec(fix: &'a Fix) -> Self {
+        if fix.caution.is_some() && fix.sql.is_some() { Self::Risk } else { Self::of(fix) }
+    }
+
+    const fn prefix(self) -> &'static str {
+        match self {
+            Self::None => "",
+            Self::Caution(_) => "echo 'Skipped a fix that needs your check' || ",
+            Self::Risk => "echo 'Skipped a fix that accepts a risk' || ",
+        }
+    }
+
+    /// The comments that precede the fixes of these problems.
+    fn comments(self, entries: &[Entry<'_>]) -> Vec<String> {
+        let risk = if self == Self::Risk { " - ACCEPTS A RISK instead of removing it" } else { "" };
+        let mut lines: Vec<_> = entries
+            .iter()
+            .map(|entry| format!("# {}. {}{risk}", entry.number, title(entry.problem)))
+            .collect();
+        if let Self::Caution(caution) = self {
+            lines.push(format!("# CHECK FIRST: {caution}"));
+        }
+        lines
+    }
+}
+
+/// A problem that has a fix, with its number in the list.
+#[derive(Clone, Copy)]
+struct Entry<'a> {
+    number: usize,
+    problem: &'a Problem,
+    fix: &'a Fix,
+}
+
+/// The reason and the place of a problem.
+pub(crate) fn title(problem: &Problem) -> String {
+    let place = problem.boundary.as_ref().map(|name| format!(" at write boundary {name}"));
+    printable(&format!("{}{}", problem.reason, place.unwrap_or_default()))
+}
+
+/// One paragraph for each kind of fix. The statements precede the changes of the spec that need them.
+pub(crate) fn render(
+    lock: &str,
+    declarations: &Declarations,
+    problems: &[Problem],
+    now: Timestamp,
+) -> String {
+    if problems.is_empty() {
+        return format!("# Lock {} has nothing to fix.\n", printable(lock));
+    }
+    let numbered = || (1..).zip(problems);
+    let entries: Vec<_> = numbered()
+        .filter_map(|(number, problem)| Some(Entry { number, problem, fix: problem.fix.as_ref()? }))
+        .collect();
+    let mut header =
+        vec![format!("# Fixes for lock {lock}. Nothing was applied. Review them, and run them in a shell.")];
+    if entries.iter().any(|entry| entry.fix.accepts_risk) {
+        header.push("# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.".to_owned());
+    }
+    header.extend(entries.iter().any(|entry| entry.fix.sql.is_some()).then(|| STOP_AT_ERRORS.to_owned()));
+    let mut paragraphs = vec![header, commands(&entries)];
+    let by_object = group(&entries, |entry| Some(entry.problem.boundary.clone()));
+    paragraphs.extend(
+        by_object.iter().map(|(name, entries)| statements(name.as_deref(), declarations.get(name), entries)),
+    );
+    let patches = by_object.iter().flat_map(|(name, entries)| patches(declarations.get(name), entries, now));
+    paragraphs.push(titled(
+        "# Changes to the spec. If the objects come from Git, make them there.",
+        patches.collect(),
+    ));
+    paragraphs.push(helm_values(&entries));
+    let manual = numbered().filter(|(_, problem)| problem.fix.is_none());
+    let manual =
+        manual.map(|(number, problem): (usize, _)| format!("# {number}. {}", title(problem))).collect();
+    paragraphs
+        .push(titled("# These have no fix to paste, or not yet. Run the command without --fixes.", manual));
+    paragraphs.retain(|lines| !lines.is_empty());
+    let lines = |lines: &Vec<String>| lines.iter().map(|line| printable(line) + "\n").collect::<String>();
+    paragraphs.iter().map(lines).collect::<Vec<_>>().join("\n")
+}
+
+/// Groups the entries that have a key.
+fn group<'a, K: Ord>(
+    entries: &[Entry<'a>],
+    key: impl Fn(&Entry<'a>) -> Option<K>,
+) -> BTreeMap<K, Vec<Entry<'a>>> {
+    let mut groups = BTreeMap::<K, Vec<_>>::new();
+    for entry in entries {
+        if let Some(key) = key(entry) {
+            groups.entry(key).or_default().push(*entry);
+        }
+    }
+    groups
+}
+
+fn titled(heading: &str, mut lines: Vec<String>) -> Vec<String> {
+    if !lines.is_empty() {
+        lines.insert(0, heading.to_owned());
+    }
+    lines
+}
+
+/// A command that reads these lines unchanged.
+fn here_document(command: &str, lines: Vec<String>) -> Vec<String> {
+    let mut end = "END".to_owned();
+    while lines.contains(&end) {
+        end.push('_');
+    }
+    [vec![format!("{command} <<'{end}'")], lines, vec![end]].concat()
+}
+
+fn commands(entries: &[Entry<'_>]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for entry in entries {
+        let (Some(commands), review) = (&entry.fix.command, Review::of(entry.fix)) else { continue };
+        lines.extend(review.comments(&[*entry]));
+        for line in commands.lines().map(|command| format!("{}{command}", review.prefix())) {
+            if !lines.contains(&line) {
+                lines.push(line);
+            }
+        }
+    }
+    titled("# Commands, for the cluster of this lock", lines)
+}
+
+/// The statements for one boundary's store, as the input of a client that the user names in a variable.
+fn statements(name: Option<&str>, declaration: Option<&Declaration>, entries: &[Entry<'_>]) -> Vec<String> {
+    let name = name.unwrap_or_default();
+    let type_ = declaration.and_then(|declaration| declaration.object["spec"]["type"].as_str());
+    let (example, flags) = match type_ {
+        Some("Postgres") => (", such as psql URL", " -v ON_ERROR_STOP=1 --single-transaction -f -"),
+        Some("MySQL") => (", such as mysql -h HOST -u USER -p", ""),
+        Some("Redis") => (", such as redis-cli -u URL", ""),
+        _ => ("", ""),
+    };
+    let variable = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_uppercase();
+    let client =
+        format!("${{CLIENT_FOR_{variable}:?set it to the command of an administrator{example}}}{flags}");
+    // Each statement that needs a check can be chosen by itself.
+    let key = |entry: &Entry<'_>| {
+        entry.fix.sql.as_ref().map(|_| if entry.fix.accepts_risk { entry.number } else { 0 })
+    };
+    let mut lines = Vec::new();
+    for entries in group(entries, key).values() {
+        let review = Review::of(entries[0].fix);
+        let mut body: Vec<String> = Vec::new();
+        for line in entries.iter().filter_map(|entry| entry.fix.sql.as_ref()).flat_map(|text| text.lines()) {
+            // Redis must save its users again after each change.
+            if type_ == Some("Redis") || body.iter().all(|known| known != line) {
+                body.push(line.to_owned());
+            }
+        }
+        lines.extend(review.comments(entries));
+        lines.extend(here_document(&format!("{}{client}", review.prefix()), body));
+    }
+    titled(&format!("# Statements, for an administrator of the store of write boundary {name}"), lines)
+}
+
+/// One patch with an object's safe changes, and one for each field whose change needs a decision. A merge patch
+/// replaces a list, so those build on the first.
+fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timestamp) -> Vec<String> {
+    let groups = group(entries, |entry| {
+        entry.fix.spec.as_ref().or(entry.fix.json_patch.as_ref())?;
+        let review = Review::of_spec(entry.fix);
+        Some((review, if review == Review::None { Vec::new() } else { spec_patch::field(entry.fix) }))
+    });
+    let mut lines = Vec::new();
+    let mut object = declaration.map(|declaration| declaration.object.clone()).unwrap_or_default();
+    for ((review, _), entries) in groups {
+        lines.extend(review.comments(&entries));
+        let Some(declaration) = declaration else {
+            lines.push("# This patch needs permission to list WriteBoundaries.".to_owned());
+            continue;
+        };
+        let changed =
+            spec_patch::changed(&object, &entries.iter().map(|entry| entry.fix).collect::<Vec<_>>(), now);
+        lines.extend(patch(review.prefix(), declaration.place.as_deref(), &object, &changed));
+        if review == Review::None {
+            object = changed;
+        }
+    }
+    lines
+}
+
+fn patch(prefix: &str, place: Option<&str>, object: &Value, changed: &Value) -> Vec<String> {
+    let Some(patch) = difference(object, changed) else { return Vec::new() };
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let (kind, metadata) = (text(&object["kind"]), &object["metadata"]);
+    let (name, namespace) = (text(&metadata["name"]), text(&metadata["namespace"]));
+    if let Some(place) = place {
+        let heading = format!("# Set these fields of {kind} {name} in {place}");
+        return here_document(&format!("{prefix}cat"), [vec![heading], yaml(&patch, "")].concat());
+    }
+    if patch["spec"].get("lockRef").is_some() {
+        // The field is immutable.
+        let mut kept = json!({"name": name, "namespace": namespace});
+        for field in ["labels", "annotations", "ownerReferences"]
+            .into_iter()
+            .filter(|field| !metadata[field].is_null())
+        {
+            kept[field] = metadata[field].clone();
+        }
+        let whole = json!({"apiVersion": object["apiVersion"], "kind": kind, "metadata": kept, "spec": changed["spec"]});
+        return here_document(&format!("{prefix}kubectl replace --force -f -"), yaml(&whole, ""));
+    }
+    let command = format!(
+        "{prefix}kubectl patch {} {} -n {} --type=merge --patch {}",
+        shell_quoted(&kind.to_lowercase()),
+        shell_quoted(&name),
+        shell_quoted(&namespace),
+        shell_quoted(&format!("\n{}\n", yaml(&patch, "").join("\n")))
+    );
+    command.lines().map(str::to_owned).collect()
+}
+
+fn helm_values(entries: &[Entry<'_>]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (review, entries) in
+        group(entries, |entry| entry.fix.helm_values.as_ref().map(|_| Review::of(entry.fix)))
+    {
+        let mut values = Value::Null;
+        for addition in
+            entries.iter().filter_map(|entry| serde_json::from_str(entry.fix.helm_values.as_ref()?).ok())
+        {
+            extend(&mut values, &addition);
+        }
+        lines.extend(review.comments(&entries));
+        lines.extend(here_document(&format!("{}cat", review.prefix()), yaml(&values, "")));
+    }
+    titled(
+        "# Helm values. Add them to those of the fencedlock release, keep its present entries, and upgrade it.",
+        lines,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use fencedlock_core::api::{FixExt, ProblemExt};
+
+    use super::*;
+
+    fn render_fixes(place: Option<&str>, fixes: Vec<Option<Fix>>) -> String {
+        let postgres = json!({"connection": {"secretKeyRef": {"name": "s", "key": "url"}},
+            "exemptRoles": [{"role": "present", "reason": "r"}], "tables": [{"schema": "s", "name": "t"}]});
+        let object = json!({"apiVersion": "v", "kind": "WriteBoundary", "metadata": {"name": "db", "namespace": "n"},
+            "spec": {"lockRef": {"name": "b"}, "type": "Postgres", "postgres": postgres}});
+        let declarations =
+            [(Some("db".to_owned()), Declaration { object, place: place.map(str::to_owned) })].into();
+        let problem = |fix| {
+            let mut problem = Problem::new("R", "$(false)").with_fix(fix);
+            problem.boundary = Some("db".into());
+            problem
+        };
+        let problems: Vec<_> = fixes.into_iter().map(problem).collect();
+        render("n/a", &declarations, &problems, "2026-12-01T00:00:00Z".parse().unwrap())
+    }
+
+    fn exempt(role: &str) -> Option<Fix> {
+        Fix::spec(&json!({"postgres": {"exemptRoles": [{"role": role, "reason": "r"}]}}))
+            .map(Fix::accepting_risk)
+    }
+
+    #[test]
+    fn fixes_are_grouped_marked_and_quoted() {
+        let revoke = || Fix::sql(["REVOKE TRIGGER ON t FROM PUBLIC;".to_owned()]);
+        let table = Fix::spec(&json!({"postgres": {"tables": [{"schema": "s", "name": "u"}]}}));
+        let text =
+            render_fixes(None, vec![revoke(), revoke(), exempt("dba"), exempt("o'x\n: y"), table, None]);
+        let expected = r#"# Fixes for lock n/a. Nothing was applied. Review them, and run them in a shell.
+# A fix that begins with echo is skipped. If you agree with it, remove the echo, and replace every TODO.
+case $- in *i*) ;; *) set -e ;; esac
+
+# Statements, for an administrator of the store of write boundary db
+# 1. R at write boundary db
+# 2. R at write boundary db
+${CLIENT_FOR_DB:?set it to the command of an administrator, such as psql URL} -v ON_ERROR_STOP=1 --single-transaction -f - <<'END'
+REVOKE TRIGGER ON t FROM PUBLIC;
+END
+
+# Changes to the spec. If the objects come from Git, make them there.
+# 5. R at write boundary db
+kubectl patch writeboundary db -n n --type=merge --patch '
+spec:
+  postgres:
+    tables:
+    - {schema: "s", name: "t"}
+    - {schema: "s", name: "u"}
+'
+# 3. R at write boundary db - ACCEPTS A RISK instead of removing it
+# 4. R at write boundary db - ACCEPTS A RISK instead of removing it
+echo 'Skipped a fix that accepts a risk' || kubectl patch writeboundary db -n n --type=merge --patch '
+spec:
+  postgres:
+    exemptRoles:
+    - {role: "present", reason: "r"}
+    - {role: "dba", reason: "r"}
+    - {role: "o'\''x\n: y", reason: "r"}
+'
+
+# These have no fix to paste, or not yet. Run the command without --fixes.
+# 6. R at write boundary db
+"#;
+        assert_eq!(text, expected);
+    }
+
+    #[test]
+    fn a_shell_runs_no_text_and_no_fix_that_needs_a_decision() {
+        const TEXT: &str = "$(echo ran)`echo ran`'";
+        let fixes = || {
+            vec![
+                Fix::sql([format!("GRANT {TEXT};"), "END".to_owned(), "echo ran".to_owned()]),
+                Fix::sql(["ALTER risky;".to_owned()]).map(|fix| fix.with_caution("c")),
+                Fix::command(["echo risky | cat".to_owned()]).map(Fix::accepting_risk),
+                Fix::correction(&[("/spec/lockRef/name".to_owned(), "b", TEXT)]),
+                Fix::helm_values(&json!({"guard": {"writers": [TEXT]}})),
+                exempt("risky"),
+            ]
+        };
+        for place in [None, Some("lock.yaml:1")] {
+            let script = format!(
+                "kubectl() {{ cat; }}; client() {{ cat; }}; CLIENT_FOR_DB=client\n{}",
+                render_fixes(place, fixes())
+            );
+            let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+            let printed = String::from_utf8(output.stdout).unwrap();
+            assert!(output.status.success() && !printed.contains("risky"), "{script}\n{printed}");
+            assert_eq!(
+                (printed.matches(TEXT).count(), printed.matches("Skipped").count()),
+                (3, 3),
+                "{printed}"
+            );
+            assert!(printed.contains("\nEND\necho ran\n"), "{printed}");
+        }
+    }
+
+    #[test]
+    fn a_new_risk_acceptance_is_complete() {
+        let text = render_fixes(
+            None,
+            vec![Fix::spec(&json!({"riskAcceptance": {"covers": ["FailoverMayForget"]}}))],
+        );
+        for expected in ["acceptedBy: \"TODO", "reason: \"TODO", "expires: \"2027-03-01T00:00:00Z\""] {
+            assert!(text.contains(expected), "{expected} is missing in\n{text}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! A new user's mistakes take three rounds to `Enforced`, with nothing but the printed fixes. A round is one change and
+//! one look. The last two start from correct manifests, so they are also the set-up without mistakes.
+
+use std::fs;
+
+use fencedlock::api::Verdict;
+use fencedlock_core::api::merge_additions;
+use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_test_servers::{
+    mysql,
+    postgres::{self, Db, sqlstate, text},
+    redis,
+};
+use serde_json::{Value, json};
+
+use crate::init::Shell;
+
+/// The script after a user has read it, and agrees with each fix that needs a check.
+pub fn checked(script: &str) -> String {
+    script.replace("echo 'Skipped a fix that needs your check' || ", "")
+}
+
+/// Like [`checked`], for a user who also accepts each risk, and says why.
+pub fn accepted(script: &str) -> String {
+    checked(script)
+        .replace("echo 'Skipped a fix that accepts a risk' || ", "")
+        .replace("TODO: say why this is safe", "we trust it")
+}
+
+struct User<'a> {
+    lab: &'a Lab,
+    shell: Shell<'a>,
+}
+
+impl<'a> User<'a> {
+    /// Writes a lock, and a boundary with a typo in its lock's name. The Secret has the URL under another key than the
+    /// boundary names, and the operator may not read it.
+    fn new(lab: &'a Lab, client: String, url: &str, (type_, mut store): (&str, Value)) -> Self {
+        let mut shell = Shell::new(lab);
+        shell.variables = vec![("CLIENT_FOR_DB", client), ("URL", url.to_owned())];
+        shell.run(&format!(
+            "mkdir manifests; kubectl create secret generic db -n {} --from-literal=uri=\"$URL\"",
+            lab.namespace
+        ));
+        store["connection"] = json!({"secretKeyRef": {"name": "db", "key": "url"}});
+        let lock = json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": "tally"}}, "writeBoundaries": ["db"]});
+        let boundary = json!({"lockRef": {"name": "taly"}, "type": type_, type_.to_lowercase(): store});
+        for (kind, name, spec) in [("FencedLock", "tally", lock), ("WriteBoundary", "db", boundary)] {
+            let object = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
+            fs::write(shell.path(&format!("manifests/{name}.json")), object.to_string()).unwrap();
+        }
+        Self { lab, shell }
+    }
+
+    /// Returns the exit code and the output.
+    fn check(&self, flags: &str) -> (i32, String) {
+        let namespace = &self.lab.namespace;
+        let command = format!(
+            "fencedlock check -f manifests -n {namespace} --operator {namespace}/fencedlock {flags} 2>&1"
+        );
+        let output = self.shell.command(&command).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    }
+
+    /// The first round. Returns the fixes.
+    fn look_at_manifests(&self, expected: &[&str]) -> String {
+        let (code, report) = self.check("");
+        let common = ["Did you mean \"tally\"?", "Did you mean \"uri\"?", "SecretForbidden"];
+        assert!(code == 1 && common.iter().chain(expected).all(|part| report.contains(part)), "{report}");
+        let fixes = self.check("--fixes").1;
+        assert!(!fixes.contains("guard print") && !fixes.contains("no fix to paste"), "{report}\n{fixes}");
+        assert!(!format!("{report}{fixes}").contains("@127.0.0.1"), "a URL was printed");
+        assert_eq!(self.shell.run(&format!("kubectl get fl,wb -n {} -o name", self.lab.namespace)), "");
+        fixes
+    }
+
+    /// Runs a script, and makes the changes that it prints in the manifests.
+    fn follow(&self, script: &str) {
+        for change in self.shell.run_for_output(script).split("# Set these fields of ").skip(1) {
+            let (heading, fields) = change.split_once('\n').unwrap();
+            let path = self.shell.path(heading.split_once(" in ").unwrap().1.split_once(':').unwrap().0);
+            let mut object: Value = serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
+            merge_additions(
+                &mut object,
+                serde_saphyr::from_str(fields.split("Skipped").next().unwrap()).unwrap(),
+            );
+            fs::write(path, object.to_string()).unwrap();
+        }
+    }
+
+    /// The second and the third round.
+    async fn apply_and_enforce(&self, fixes: &str) {
+        let Self { lab, shell } = self;
+        self.follow(fixes);
+        let (code, report) = self.check("");
+        assert_eq!(code, 0, "{fixes}\n{report}");
+        let _operator = lab.operator_with_defaults().await;
+        shell.run(&format!("kubectl apply -f manifests -n {}", lab.namespace));
+        lab.lease("tally").put(Some(&format!("x_{}", "a".repeat(64))), Some(0), acquired_at(0)).await;
+        let status = format!("fencedlock status tally -n {}", lab.namespace);
+        let switch = shell.until_output(&format!("{status} --fixes"), "mode: \"Enforce\"").await;
+        assert!(
+            !switch.contains("# 2."),
+            "the operator has found more than the check:\n{}",
+            shell.run(&status)
+        );
+
+        shell.run(&checked(&switch));
+        lab.until("tally", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
+        assert!(shell.run(&status).contains("If deleted:    the guard stays closed"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn postgres_takes_three_rounds() {
+    let (lab, server) = (Lab::new().await, postgres::Server::start("rounds", &[]));
+    let db = Db::on(&server).await;
+    let Db { name, operator, writer, .. } = &db;
+    let forgotten = "\"sum's $(false)\"";
+    let tables = format!(
+        "revoke {writer} from {operator}; revoke create on database {name} from {operator}; create role accounts;
+         create table payslips (id serial); alter table payslips owner to {writer};
+         create table runs (id int); create table {forgotten} (id int); alter table {forgotten} owner to accounts;
+         grant all on runs to {writer}; grant insert on {forgotten} to {writer}"
+    );
+    db.admin.batch_execute(&tables).await.unwrap();
+    let tables = ["t", "payslip", "runs"].map(|name| json!({"schema": "public", "name": name}));
+    let store = json!({"tables": tables, "writerRoles": [format!("{writer}x")]});
+    let user =
+        User::new(&lab, format!("psql -X {}", db.url("postgres")), &db.url(operator), ("Postgres", store));
+
+    let catalogue = "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
+    let before = text(&db.admin, catalogue).await;
+    let role = format!("Did you mean \"{writer}\"?");
+    let fixes = user.look_at_manifests(&[
+        "Did you mean \"public.payslips\"?",
+        &role,
+        "sum's",
+        "has TRIGGER",
+        "owns table",
+    ]);
+    assert_eq!(text(&db.admin, catalogue).await, before);
+    user.apply_and_enforce(&checked(&fixes)).await;
+
+    let former = db.session(writer).await;
+    assert_eq!(sqlstate(&former, &format!("insert into {forgotten} values (1)")).await, "FL001");
+    let owner = db.session_with_claim(&format!("{}/tally=1@x_{}", lab.namespace, "a".repeat(64))).await;
+    assert_eq!(sqlstate(&owner, "insert into payslips default values").await, "ok");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mysql_takes_three_rounds() {
+    let (lab, server) = (Lab::new().await, mysql::Server::start(&[]));
+    server.sql(
+        "create user admin identified by 'admin', fencedlock identified by 'fencedlock', worker identified by 'worker';
+         grant all on *.* to admin with grant option; create schema yard; grant all on yard.* to worker;
+         create table yard.orders (id int); create table yard.sums (id int)",
+    );
+    let store = json!({"tables": [{"schema": "yard", "name": "order"}], "writerUsers": ["worker"],
+        "exemptUsers": [{"user": "admin", "reason": "break-glass"}]});
+    let client = format!("mariadb --no-defaults -h 127.0.0.1 -P {} -u admin -padmin", server.port);
+    let user = User::new(&lab, client, &server.url("fencedlock"), ("MySQL", store));
+    // As when the script of the guide ends at the mistyped table.
+    let blind = user.check("--fixes").1;
+    let grants: Vec<_> = blind
+        .lines()
+        .filter(|line| line.starts_with("GRANT "))
+        .take_while(|line| !line.contains("`order`"))
+        .collect();
+    server.sql(&grants.join("\n"));
+
+    let fixes = user.look_at_manifests(&[
+        "Did you mean \"yard.orders\"?",
+        "PrivilegeMissing",
+        "yard.sums",
+        "UnclaimedWritesPass",
+    ]);
+    assert_eq!(server.sql("show schemas like 'fencedlock'"), "");
+    user.apply_and_enforce(&checked(&fixes)).await;
+    assert_eq!(
+        server.session("worker").await.code("insert into yard.sums values (1)").await,
+        mysql::NO_CLAIM
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn redis_takes_three_rounds() {
+    let (lab, server) = (Lab::new().await, redis::Server::new());
+    for user in [
+        "default ~* +@all",
+        "shop on >shop ~shop:* ~ledger:1* +@all -@admin",
+        "fencedlock -client|kill -blpop",
+    ] {
+        server.query(&format!("ACL SETUSER {user}")).await;
+    }
+    let client = format!("redis-cli --no-auth-warning -u {}", server.url("adm", "adm"));
+    let user =
+        User::new(&lab, client, &server.url("fencedlock", "op"), ("Redis", json!({"keys": ["ledger:*"]})));
+
+    let before = server.query("ACL LIST").await;
+    let fixes =
+        user.look_at_manifests(&["+client|kill +blpop", "user \"default\"", "user \"shop\"", "user \"adm\""]);
+    assert_eq!(server.query("ACL LIST").await, before);
+    user.apply_and_enforce(&accepted(&fixes)).await;
+    let mut shop = redis::connect(&server.url("shop", "shop")).await.unwrap();
+    assert_eq!(redis::reply_to(&mut shop, "SET shop:1 x").await, "OK");
+}
