@@ -2046,6 +2046,12 @@ spec:
                         acceptsRisk:
                           description: Whether the fix accepts the risk instead of removing it.
                           type: boolean
+                        caution:
+                          description: |-
+                            What to check first, because the fix is a guess or can stop an application. `acceptsRisk` is then set too.
+                            If the fix has `sql`, this concerns only that, and `spec` is the alternative that accepts the problem.
+                          maxLength: 512
+                          type: string
                         command:
                           description: Shell commands, one on each line.
                           maxLength: 8192
@@ -2054,6 +2060,10 @@ spec:
                           description: >-
                             Values to add to those of the fencedlock chart, as JSON. A list extends the
                             existing one.
+                          maxLength: 8192
+                          type: string
+                        jsonPatch:
+                          description: Corrections of the object that has the problem, as a JSON Patch.
                           maxLength: 8192
                           type: string
                         spec:

@@ -132,13 +132,7 @@ async fn postgres_takes_three_rounds() {
     let catalogue = "select (select count(*) from pg_class) + (select count(*) from pg_namespace) || ''";
     let before = text(&db.admin, catalogue).await;
     let role = format!("Did you mean \"{writer}\"?");
-    let fixes = user.look_at_manifests(&[
-        "Did you mean \"public.payslips\"?",
-        &role,
-        "sum's",
-        "has TRIGGER",
-        "owns table",
-    ]);
+    let fixes = user.look_at_manifests(&["Did you mean \"public.payslips\"?", &role, "sum's", "owns table"]);
     assert_eq!(text(&db.admin, catalogue).await, before);
     user.apply_and_enforce(&checked(&fixes)).await;
 

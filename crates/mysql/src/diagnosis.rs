@@ -81,7 +81,7 @@ async fn read(context: &Context) -> Result<Vec<Problem>> {
         Diagnosis { context: context.as_installed(&installed), session, server, installed, privileges, own };
     problems.extend(diagnosis.of_declaration(&operator));
     problems.extend(diagnosis.of_binary_log().await?);
-    problems.extend(diagnosis.audit().await?.diagnosis());
+    problems.extend(diagnosis.audit(&operator).await?.diagnosis());
     Ok(problems)
 }
 
@@ -167,7 +167,7 @@ impl Diagnosis {
     }
 
     /// The bypasses, limits and side effects that the guard has or would have.
-    async fn audit(&mut self) -> Result<Findings> {
+    async fn audit(&mut self, operator: &Grantee) -> Result<Findings> {
         let Self { context, session, server, installed, privileges, own } = self;
         let (spec, template) = (&context.spec, &context.template);
         let results = CatalogueFacts::read(session, spec, installed, privileges).await?.evaluate();
@@ -175,10 +175,9 @@ impl Diagnosis {
         let mut findings: Findings = results.bypasses.into_iter().chain(results.limit).collect();
         findings.advise(unlisted.filter(|_| template.mode == GuardMode::Observe || !installed.has_guard()));
         findings.extend(server_bypasses(session, server, template).await?);
-        findings.add(
-            &Reason::CannotTerminate,
-            blockers::cannot_terminate(context, session, server, own, privileges).await?,
-        );
+        let obstacle = blockers::cannot_terminate(context, session, server, own, privileges).await?;
+        let fix = Fix::sql(operator.for_termination(own));
+        findings.extend(obstacle.map(|cause| Finding::new(Reason::CannotTerminate, cause).with_fix(fix)));
         findings.add(&Reason::NotDurable, server.not_durable());
         findings.extend(
             server

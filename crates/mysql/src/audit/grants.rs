@@ -101,6 +101,12 @@ impl Grantee {
         grants
     }
 
+    /// The grant with which the operator terminates a stalled owner, unless it has that.
+    pub(crate) fn for_termination(&self, own: &OwnGrants) -> Option<String> {
+        let name = if self.flavor == Flavor::MariaDb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+        (!own.has(name, GLOBAL)).then(|| self.grant(name, GLOBAL))
+    }
+
     /// The grants without which the guard still works. A managed service may withhold them, so they come last.
     pub(crate) fn optional(&self, own: &OwnGrants, context: &Context) -> Vec<String> {
         let is_mariadb = self.flavor == Flavor::MariaDb;
@@ -119,13 +125,11 @@ impl Grantee {
                 self.grant(as_definer, GLOBAL)
             });
         }
-        let global: &[_] = if is_mariadb {
-            &["CONNECTION ADMIN", "REPLICATION MASTER ADMIN"]
-        } else {
-            &["CONNECTION_ADMIN"]
-        };
-        grants
-            .extend(global.iter().filter(|name| !own.has(name, GLOBAL)).map(|name| self.grant(name, GLOBAL)));
+        grants.extend(self.for_termination(own));
+        let lists_replicas = "REPLICATION MASTER ADMIN";
+        grants.extend(
+            (is_mariadb && !own.has(lists_replicas, GLOBAL)).then(|| self.grant(lists_replicas, GLOBAL)),
+        );
         grants
     }
 }

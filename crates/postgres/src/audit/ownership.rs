@@ -47,6 +47,12 @@ pub(crate) async fn with_fix(
             statements.push(statement);
         }
     }
+    if !statements.is_empty() {
+        // The audit reports this bypass only once the writer owns no table.
+        let rows =
+            session.query(include_str!("../queries/writer_triggers.sql"), &[&tables, &writers]).await?;
+        statements.extend(rows.iter().map(|row| row.get::<_, String>("statement")));
+    }
     Ok(Some(limit.with_removal(statements, CAUTION)))
 }
 
