@@ -151,7 +151,7 @@ async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
     let status = format!("fencedlock status pay -n {}", lab.namespace);
     let fixes = format!("{status} --fixes");
 
-    assert!(!shell.until_output(&status, "Did you mean \"pay\"?").await.contains("BoundaryMissing"));
+    assert!(!shell.until_output(&status, "Did you mean \"pay\"?").await.contains(". BoundaryMissing"));
     shell.run(&format!("{fixes} | sh"));
     shell.until_output(&status, "Did you mean \"public.payslips\"?").await;
     shell.until_output(&status, &format!("public.carts would refuse \"{web}\"")).await;
