@@ -45,7 +45,8 @@ use kube::{
 };
 use server::ServerProcesses;
 
-const PARTS: [&str; 7] = ["postgres", "mysql", "tenants", "connections-postgres", "connections-mysql", "repair", "rest"];
+const PARTS: [&str; 7] =
+    ["postgres", "mysql", "tenants", "connections-postgres", "connections-mysql", "repair", "rest"];
 /// The number of boundaries, of databases, and of seconds at rest, which exceed the default `proof.maxAge`.
 const DEFAULTS: [usize; 3] = [1_000, 5, 1_200];
 const SIMULTANEOUS: usize = 200;

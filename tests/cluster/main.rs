@@ -56,6 +56,7 @@ mod refusals;
 mod renewals;
 mod restore;
 mod revoke;
+mod rounds;
 mod secrets;
 mod service_account;
 mod serving;

@@ -164,7 +164,17 @@ impl Proofs {
                 (record.state.schedule.urgency, CancellationToken::new(), job.timeout);
             record.queued = Some((urgency, dequeue.clone().drop_guard()));
             let share = self.runner.share_of(boundary.metadata.namespace.clone());
-            run.start(Arc::clone(&self.runner).examine(job, share, urgency, dequeue, CountsReset::of(boundary), date), queue);
+            run.start(
+                Arc::clone(&self.runner).examine(
+                    job,
+                    share,
+                    urgency,
+                    dequeue,
+                    CountsReset::of(boundary),
+                    date,
+                ),
+                queue,
+            );
             timeout
         })
     }
