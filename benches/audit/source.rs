@@ -1,5 +1,5 @@
 //! Compares the search for locks in a million lines of real source code with ripgrep's search for the same
-//! patterns, and checks that the time stays linear on unclosed calls.
+//! patterns, and checks that the time stays linear on unclosed calls and on many locks in one file.
 
 use std::{
     fs,
@@ -36,6 +36,23 @@ pub fn measure(program: &Path, folder: &Path, results: &mut Results) {
     results.add("audit_source_1m_lines_rss_mib", crate::audit(&tree).1, "MiB", Goal::AtMost(256.0));
     let [few, many] = [2_000, 20_000].map(|calls| unclosed_calls(folder, calls));
     results.add("audit_unclosed_20k_over_2k_time", many / few, "ratio", Goal::AtMost(15.0));
+    let [few, many] = [2_000, 20_000].map(|locks| distinct_locks(folder, locks));
+    results.add("audit_locks_20k_over_2k_time", many / few, "ratio", Goal::AtMost(15.0));
+}
+
+/// The median time for a Python and a Java file that each have this many different locks, with a constant for each.
+fn distinct_locks(folder: &Path, locks: usize) -> f64 {
+    let tree = folder.join(format!("locks-{locks}"));
+    fs::create_dir_all(&tree).unwrap();
+    let repeated =
+        |code: &str| (0..locks).map(|number| code.replace('@', &number.to_string())).collect::<String>();
+    let python = "class Job@:\n    name = 'job-@'\n    def run(self):\n        with redis.lock(self.name, 5):\n            work()\n";
+    let java = "  static final String KEY_@ = \"task-@\";\n  void run@() {\n    withLock(KEY_@, () -> work());\n  }\n";
+    let helper = "  void withLock(String key, Runnable work) {\n    redisson.getLock(key).lock();\n  }\n";
+    fs::write(tree.join("a.py"), repeated(python)).unwrap();
+    fs::write(tree.join("A.java"), format!("class A {{\n{helper}{}}}\n", repeated(java))).unwrap();
+    let mut times: Vec<_> = (0..3).map(|_| crate::audit(&tree).0.as_secs_f64()).collect();
+    quantile(&mut times, 0.5)
 }
 
 /// The median time for a Python and a Java file that each have this many calls without a closing bracket.
@@ -73,7 +90,7 @@ fn catalogue_patterns() -> Vec<String> {
 }
 
 /// Copies a third of the lines each from Python's standard library, tokio and our other dependencies, and Go's
-/// standard library. Files are renamed, so that the audit skips none as a test. Returns their number.
+/// standard library. Files are renamed, and those that import a test framework are left out, so that the audit skips none. Returns their number.
 fn copy_sources(tree: &Path) -> usize {
     let python = "import sysconfig; print(sysconfig.get_path('stdlib'))";
     let python = output(Command::new("python3").args(["-c", python]));
@@ -92,6 +109,9 @@ fn copy_sources(tree: &Path) -> usize {
                 break;
             }
             let text = fs::read(file).unwrap();
+            if is_test(&text) {
+                continue;
+            }
             let directory = tree.join((files / 50).to_string());
             fs::create_dir_all(&directory).unwrap();
             fs::write(directory.join(format!("{files}.{extension}")), &text).unwrap();
@@ -101,6 +121,11 @@ fn copy_sources(tree: &Path) -> usize {
     }
     assert!(lines >= LINES, "only {lines} lines");
     files
+}
+
+fn is_test(text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    ["unittest", "pytest", "\"testing\"", "testify"].iter().any(|framework| text.contains(framework))
 }
 
 fn files_in(root: &Path, extension: &str) -> impl Iterator<Item = PathBuf> {

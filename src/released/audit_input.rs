@@ -10,7 +10,6 @@ use fencedlock_audit::{
     },
     inventory::{DetectedLock, Inventory, scaffold},
     page::{Filter, PageMode, render},
-    source::StoreClients,
 };
 use k8s_openapi::jiff::Timestamp;
 
@@ -37,7 +36,7 @@ impl AuditInput {
 
 /// Renders one YAML document per distinct detected lock.
 pub fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::manifests(detected, &Inventory::default(), &[], StoreClients::default(), "")
+    scaffold::manifests(detected, &Inventory::default(), &[], "")
 }
 
 /// Writes the page for an audit result. Ages are relative to `now`.

@@ -115,12 +115,12 @@ fn the_lines_are_those_of_the_driver_in_the_build_file() {
         ),
         ("job.go", "go.mod", "github.com/go-sql-driver/mysql v1.9.0", "fencedmysql.Open("),
         ("job.go", "go.mod", "gorm.io/gorm v1.25.0\ngorm.io/driver/mysql v1.5.0", "Config{Conn: db}"),
-        ("job.ts", "package.json", r#"{"@prisma/client": "7", "pg": "8"}"#, "tx.$executeRawUnsafe(sql)"),
+        ("job.ts", "package.json", r#"{"@prisma/adapter-pg": "7", "pg": "8"}"#, "tx.$executeRawUnsafe(sql)"),
         ("job.ts", "package.json", r#"{"postgres": "3"}"#, "tx.unsafe(text)"),
         ("job.ts", "package.json", r#"{"pg": "8"}"#, "LOCK, async () => { WORK }"),
         ("job.ts", "package.json", r#"{"mysql2": "3"}"#, "connection.rollback()"),
         ("job.ts", "package.json", r#"{"knex": "3", "mysql2": "3"}"#, "trx.raw(sql)"),
-        ("job.ts", "package.json", r#"{"@prisma/adapter-mariadb": "7"}"#, "No worker library serves"),
+        ("job.ts", "package.json", r#"{"@prisma/adapter-mariadb": "7"}"#, "no worker library serves"),
         ("job.py", "requirements.txt", "asyncpg", "async with fences.hold("),
         ("job.py", "requirements.txt", "psycopg2-binary", "fencedlock.psycopg2.Connection"),
         ("job.py", "requirements.txt", "PyMySQL", "fencedlock.mysql.install("),
@@ -186,7 +186,7 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
     let sources = |generated: &Generated| {
         generated.documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"].clone()
     };
-    assert_eq!(sources(&generated), "a.py#bill:{customer}, b.py#bill:{customer}");
+    assert_eq!(sources(&generated), "Redis:bill:{}");
     assert!(generated.instructions.contains("need the same change: b.py:2."), "{generated:?}");
 
     let other = SHEDLOCK.replace("bill", "mail");
@@ -199,7 +199,7 @@ fn all_calls_of_the_lock_are_declared_and_no_others() {
     ];
     assert_eq!(
         sources(&init(&project(&modules), "a/A.java:2", CRITICAL).unwrap()),
-        "a/A.java#bill, a/B.java#mail"
+        "ShedLock:bill, ShedLock:mail"
     );
 }
 
@@ -245,8 +245,8 @@ fn any_line_is_accepted_and_only_the_calls_of_its_lock_are_declared() {
     for (source, declared, note) in [
         ("plain.py:1", None, "finds no lock at plain.py:1"),
         ("job.py:1", None, "one of these lines: 2."),
-        ("locks.py:2", Some("uses.py#a, uses.py#b"), "the lock of locks.py:2"),
-        ("transfer.go:5", Some("transfer.go#transfer"), "the lock of transfer.go:5"),
+        ("locks.py:2", Some("Redis:a, Redis:b"), "the lock of locks.py:2"),
+        ("transfer.go:5", Some("Redis@transfer"), "the lock of transfer.go:5"),
     ] {
         let Generated { documents, instructions } = init(&project, source, CRITICAL).unwrap();
         assert_eq!(documents[0]["metadata"]["annotations"]["fencedlock.dev/sources"], json!(declared));

@@ -42,7 +42,7 @@ fn each_repository_has_its_locks_and_one_declaration_for_each() {
         ),
         (
             "laravel-unique-job",
-            &["RebuildMenu app/Jobs/RebuildMenu.php:10", "menu:{this->kitchen} app/Jobs/RebuildMenu.php:16"],
+            &["menu:{this->kitchen} app/Jobs/RebuildMenu.php:16", "RebuildMenu app/Jobs/RebuildMenu.php:10"],
         ),
         ("leader-keeps-running", &["default/rule-keeper elect.go:16"]),
         ("lease-in-a-row", &["label_jobs JobClaims.java:14"]),
@@ -51,7 +51,7 @@ fn each_repository_has_its_locks_and_one_declaration_for_each() {
         ("name-is-not-the-first-argument", &["prices:{region} depot/jobs.py:5"]),
         ("one-lock-many-rows", &["order:{id} Packing.java:7 Refunds.java:7"]),
         ("queue-job-lock", &["receipts receipts.ts:4"]),
-        ("receiver-name", &["rota:{week} rota.py:7", "seats:{show} seats.ts:6"]),
+        ("receiver-name", &["seats:{show} seats.ts:6", "rota:{week} rota.py:7"]),
         ("set-nx-no-lock-word", &["digest:running digest.go:4"]),
         ("set-nx-released-by-delete", &["reindex:in-progress app/reindex.rb:3"]),
         ("symfony-lock", &["send-reminders src/Command/SendReminders.php:13"]),
@@ -81,7 +81,7 @@ fn report_has_one_line_for_each_lock_and_ends_with_three_commands() {
 }
 
 #[test]
-fn locks_are_ordered_by_danger_and_leases_by_their_transitions() {
+fn locks_that_expire_come_first_and_the_others_are_grouped_by_risk() {
     let lease = |name: &str, transitions: u32| {
         format!(
             "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {{name: {name}}}\nspec: {{leaseTransitions: {transitions}}}"
@@ -95,7 +95,7 @@ fn locks_are_ordered_by_danger_and_leases_by_their_transitions() {
     .audit(&[]);
     assert_eq!(
         locks(&report),
-        ["brief c.py:2", "default/restless", "default/calm", "2 a.sql:2", "forever c.py:1", "1 a.sql:1"]
+        ["brief c.py:2", "default/calm", "default/restless", "2 a.sql:2", "forever c.py:1", "1 a.sql:1"]
     );
 }
 

@@ -13,6 +13,7 @@
 
 mod compat;
 mod fencing_off;
+mod gate;
 mod init;
 mod locks;
 mod paths;

@@ -18,13 +18,11 @@ use fencedlock_core::api::LockClass;
 use k8s_openapi::jiff::{Timestamp, civil::Date};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    source,
-    source::{CallReference, LockSite},
-};
-
 /// The version of the baseline file format.
 pub const VERSION: u32 = 1;
+
+/// The object of the entries for locks in source code, which can move to another file.
+pub(super) const SOURCE_CODE: &str = "source code";
 
 /// The maximum number of obsolete entries listed in a message.
 const MAX_LISTED_ENTRIES: usize = 3;
@@ -76,6 +74,11 @@ pub struct BaselineEntry {
     pub severity: Option<Severity>,
 }
 
+/// Whether the findings of a rule are about the identity of a lock in source code.
+pub(super) fn is_about_source_lock(rule: &str) -> bool {
+    [catalogue::UNCLASSIFIED_SOURCE_LOCK.id, catalogue::LOCK_EXCLUDES_NOBODY.id].contains(&rule)
+}
+
 impl BaselineEntry {
     pub(super) fn from_finding(found: &LocatedFinding) -> Self {
         Self::for_object(&found.object, found)
@@ -83,7 +86,13 @@ impl BaselineEntry {
 
     /// The entry that a finding would have if it were about `object`.
     pub(super) fn for_object(object: &ObjectId, found: &LocatedFinding) -> Self {
-        let object = if object.kind.is_empty() { found.place.file.to_string() } else { object.to_string() };
+        let object = if is_about_source_lock(found.finding.rule.id) {
+            SOURCE_CODE.to_owned()
+        } else if object.kind.is_empty() {
+            found.place.file.to_string()
+        } else {
+            object.to_string()
+        };
         Self {
             rule: found.finding.rule.id.to_owned(),
             object,
@@ -205,40 +214,15 @@ impl Baseline {
         self.findings.append(&mut current);
     }
 
-    /// Replaces the entries for calls that are not sites, which earlier releases recorded. If none of a helper's
-    /// callers is recorded, that release saw only the helper, and its entry covers them.
-    pub(super) fn move_to_callers(&mut self, sites: &[LockSite], internals: &[LockSite]) {
-        let entry = |call: &CallReference| BaselineEntry {
-            rule: catalogue::UNCLASSIFIED_SOURCE_LOCK.id.to_owned(),
-            object: call.file.to_string(),
-            about: call.to_string(),
-            severity: None,
-        };
-        let recorded = |call: &CallReference| {
-            let subject = entry(call);
-            self.findings.range(&subject..).next().filter(|found| found.has_same_subject(&subject))
-        };
-        let known_callers = sites.iter().filter(|site| recorded(&site.own).is_some());
-        let followed: BTreeSet<_> = known_callers.flat_map(|site| &site.helpers).map(entry).collect();
-        let inherited = |site: &LockSite| {
-            let helper =
-                site.helpers.iter().filter(|call| !followed.contains(&entry(call))).find_map(recorded)?;
-            Some(BaselineEntry { severity: helper.severity, ..entry(&site.own) })
-        };
-        let inherited: Vec<_> =
-            sites.iter().filter(|site| site.declared_by.is_none()).filter_map(inherited).collect();
-        let mut obsolete: BTreeSet<_> = internals.iter().map(|call| entry(&call.own)).collect();
-        // More directories count as tests than in earlier releases.
-        let in_tests = self.findings.iter().filter(|own| {
-            own.rule == catalogue::UNCLASSIFIED_SOURCE_LOCK.id
-                && source::classify(own.object.as_ref()).is_none()
-        });
-        obsolete.extend(in_tests.map(BaselineEntry::without_severity));
-        for site in sites {
-            obsolete.remove(&entry(&site.own));
+    /// Raises the entries of `findings` from `info`, at which earlier releases recorded them, to `warning`.
+    pub(super) fn raise<'a>(&mut self, findings: impl Iterator<Item = &'a LocatedFinding>) {
+        for found in findings {
+            let entry =
+                BaselineEntry { severity: Some(Severity::Info), ..BaselineEntry::from_finding(found) };
+            if self.findings.remove(&entry) {
+                self.findings.insert(BaselineEntry { severity: Some(Severity::Warning), ..entry });
+            }
         }
-        self.findings.retain(|own| !obsolete.contains(&own.without_severity()));
-        self.findings.extend(inherited);
     }
 
     /// Whether the baseline has expired.
@@ -264,7 +248,13 @@ impl Baseline {
             let listed = fixed
                 .iter()
                 .take(MAX_LISTED_ENTRIES)
-                .map(|entry| format!("{} of {}", entry.rule, entry.object))
+                .map(|entry| {
+                    format!(
+                        "{} of {}",
+                        entry.rule,
+                        if entry.object == SOURCE_CODE { &entry.about } else { &entry.object }
+                    )
+                })
                 .collect::<Vec<_>>()
                 .join(", ");
             let more = fixed.len().saturating_sub(MAX_LISTED_ENTRIES);

@@ -37,7 +37,9 @@ fn source_results(file: &str, code: &str) -> BTreeSet<String> {
     let Some(source::SourceKind::Supported(language)) = source::classify(Path::new(file)) else {
         panic!("{file}")
     };
-    let sites = source::resolve(&[source::scan(&PATTERNS, language, &file.into(), code.into())]).sites;
+    let sites =
+        source::resolve(&[source::scan(&PATTERNS, language, &file.into(), code.into())], &[], &PATTERNS)
+            .sites;
     let describe = |site: &source::LockSite| {
         format!("{}: {} {}", site.place.line, site.api.store, site.name.as_deref().unwrap_or("?"))
     };

@@ -1,8 +1,9 @@
 //! Fences a lock that the application's code already takes. The database issues the epochs, and a worker library
 //! checks each transaction, or sends the claim to triggers.
 
+use fencedlock_audit::source::Fenceable;
 use fencedlock_core::{
-    api::GuardMode,
+    api::{GuardMode, LockClass},
     util::text::{and_more, shorten, yaml_quoted},
 };
 use fencedlock_store::catalogue::{Catalogue, Role};
@@ -30,6 +31,7 @@ pub(crate) fn plan(
     catalogue: Option<&Catalogue>,
     choices: &Choices,
 ) -> Result<GeneratedFiles, InitError> {
+    refuse_without_guard(source, choices)?;
     let lock = PlannedLock::new(choices, &facts.id.namespace, &facts.id.name, None)?.taken_in(source);
     let PlannedLock { namespace, name, .. } = lock;
     let mut output = GeneratedFiles::default();
@@ -45,7 +47,7 @@ pub(crate) fn plan(
         return Ok(output);
     }
 
-    let framework = Framework::detect(source, choices.database_type);
+    let framework = Framework::detect(source);
     let proposal = if choices.triggers {
         let usual = exceptions::usual(framework, choices.database_type.dialect());
         propose_for_application(catalogue, choices, usual)?
@@ -95,6 +97,20 @@ pub(crate) fn plan(
         lock.add_enforce_steps(boundary.name, trial, choices, &mut output);
     }
     Ok(output)
+}
+
+/// Fails if the code writes to a store that has no guard, unless its lock needs no fence.
+fn refuse_without_guard(source: &SourceLock, choices: &Choices) -> Result<(), InitError> {
+    if !matches!(source.fenceable, Fenceable::NoGuard(_)) || choices.class == Some(LockClass::EfficiencyOnly)
+    {
+        return Ok(());
+    }
+    Err(InitError::Invalid(format!(
+        "--source: init cannot fence the lock at {}. Instead, {}. If the work under the lock writes to PostgreSQL or \
+         MySQL, pass --database-type. If it needs no fence, pass --class EfficiencyOnly",
+        source.place,
+        source.fenceable.advice(source.token)
+    )))
 }
 
 /// The fields that make the database issue the epochs of an external coordinator.
@@ -149,11 +165,16 @@ fn add_changes(
     database: DatabaseType,
     output: &mut GeneratedFiles,
 ) {
+    if source.fenceable == Fenceable::Unknown {
+        output.notes.push(format!(
+            "The project shows no database client, so {} is assumed. If it writes to another store, these files fence nothing.",
+            database.boundary_type()
+        ));
+    }
     let Some(framework) = framework else {
         output.notes.push(format!(
-            "No worker library serves this language and driver with {}. The code has to read a ticket, acquire its \
-             lock, take the key, and check each transaction, with the guard's SQL calls.",
-            database.boundary_type()
+            "To fence this lock, {}. The code has to read a ticket, acquire its lock, take the key, and check each transaction.",
+            source.fenceable.advice(source.token)
         ));
         return;
     };

@@ -15,7 +15,7 @@ pub enum Flag {
 }
 
 impl Flag {
-    const fn name(self) -> &'static str {
+    pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Class => "--class",
             Self::Purpose => "--purpose",

@@ -1,5 +1,8 @@
 //! Recognises an application's framework and driver, and lists the lines that make its lock take a fence.
 
+use fencedlock_audit::source::Fenceable;
+use fencedlock_catalog::systems::Language;
+
 use super::{choices::DatabaseType, source::SourceLock};
 
 /// The framework or language, as far as the worker libraries tell them apart.
@@ -40,28 +43,23 @@ const PRISMA: &str = "prisma";
 
 impl Framework {
     /// Returns `None` if no worker library serves the language with this database.
-    pub(super) fn detect(source: &SourceLock, database: DatabaseType) -> Option<Self> {
-        let is_postgres = match database {
-            DatabaseType::Postgres => true,
-            DatabaseType::MySql => false,
-        };
-        match source.place.file.extension()?.to_str()? {
-            "py" => Some(match first_mentioned(source, &["django", "sqlalchemy"]) {
+    pub(super) fn detect(source: &SourceLock) -> Option<Self> {
+        let language = source.language.filter(|_| !matches!(source.fenceable, Fenceable::NoLibrary(_)))?;
+        match language {
+            Language::Python => Some(match first_mentioned(source, &["django", "sqlalchemy"]) {
                 Some("django") => Self::Django,
                 Some(_) => Self::SqlAlchemy,
                 None => Self::Python,
             }),
-            "java" | "kt" => Some(
+            Language::Java | Language::Kotlin => Some(
                 first_mentioned(source, &["org.springframework.boot", "spring-boot", "spring.boot"])
                     .map_or(Self::Java, |_| Self::SpringBoot),
             ),
-            "go" => Some(Self::Go),
-            "rb" | "rake" => Some(Self::Rails),
-            "js" | "mjs" | "cjs" | "jsx" | "ts" | "mts" | "cts" | "tsx" => {
-                (is_postgres || node_driver(source) != Some(PRISMA)).then_some(Self::Node)
-            }
-            "rs" if is_postgres => Some(Self::Rust),
-            _ => None,
+            Language::Go => Some(Self::Go),
+            Language::Ruby => Some(Self::Rails),
+            Language::JavaScript | Language::TypeScript => Some(Self::Node),
+            Language::Rust => Some(Self::Rust),
+            Language::CSharp | Language::Php | Language::Sql | Language::Xml => None,
         }
     }
 

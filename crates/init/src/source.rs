@@ -8,11 +8,12 @@ use std::{
 };
 
 use fencedlock_audit::{
-    init_command::obstacle,
+    assess::survey::Survey,
     manifests::Exclude,
     scan::{ScanError, config::AuditConfig, files, files::ReadOptions, render::RenderOptions},
-    source::{CallReference, LockSite, Patterns, StoreClients},
+    source::{Fenceable, GuardedDatabase, LockSite, SourceKind, StoreClients, files::kind_of_text},
 };
+use fencedlock_catalog::systems::Language;
 use fencedlock_core::{api::TokenKind, util::text::plural};
 
 use super::{choices::DatabaseType, error::InitError};
@@ -64,6 +65,11 @@ pub struct SourceLock {
     pub name: Option<String>,
     pub(super) library: String,
     pub token: TokenKind,
+    /// `None` for a language that the audit does not read.
+    pub(super) language: Option<Language>,
+    clients: StoreClients,
+    /// The audit's answer, given the database that the user has named.
+    pub(super) fenceable: Fenceable,
     /// The project's function through which the library is called.
     pub(super) wrapper: Option<String>,
     /// The FencedLock in the project's files that already declares it.
@@ -81,18 +87,31 @@ pub struct SourceLock {
 impl SourceLock {
     /// The database that the project's files suggest: MySQL if they name only its drivers.
     pub fn database_type(&self) -> DatabaseType {
-        let clients = self.files.iter().map(|(_, text)| StoreClients::named_in(text.as_bytes()));
-        let is_mysql = clients.fold(StoreClients::default(), StoreClients::and).has_mysql_but_not_postgres();
+        let is_mysql = self.clients.guarded_database() == Some(GuardedDatabase::MySql);
         if is_mysql { DatabaseType::MySql } else { DatabaseType::Postgres }
     }
 }
 
 /// Accepts any line of a file. What the audit finds there only adds the lock's name, library and other calls.
-pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
-    let canonical = check_place(place)?;
+/// `database` is the type that the user has named.
+pub fn read(place: &SourceRef, database: Option<DatabaseType>) -> Result<SourceLock, InitError> {
+    let (canonical, text) = check_place(place)?;
     let directories = project_directories(&place.file);
-    let (sites, internals) = find_sites(directories.last().copied().unwrap_or_else(|| Path::new(".")))
+    let survey = find_sites(directories.last().copied().unwrap_or_else(|| Path::new(".")))
         .map_err(|error| InitError::Invalid(error.to_string()))?;
+    let (sites, internals) = (&survey.sites, &survey.internals);
+    let language = match kind_of_text(&place.file, &text) {
+        Some(SourceKind::Supported(language)) => Some(language),
+        _ => None,
+    };
+    let name = place.file.to_string_lossy();
+    let clients = language
+        .map(|own| survey.clients.of_file(own, name.trim_start_matches("./"), &text))
+        .unwrap_or_default();
+    let database = database.map(|type_| match type_ {
+        DatabaseType::Postgres => GuardedDatabase::Postgres,
+        DatabaseType::MySql => GuardedDatabase::MySql,
+    });
     let is_in_file =
         |site: &&LockSite| fs::canonicalize(&*site.place.file).is_ok_and(|file| file == canonical);
     let is_here = |site: &&LockSite| site.place.line == place.line && is_in_file(site);
@@ -101,6 +120,9 @@ pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
         name: None,
         library: "the application's own lock".to_owned(),
         token: TokenKind::None,
+        language,
+        clients,
+        fenceable: Fenceable::in_source(language, clients, None, database),
         wrapper: None,
         declared_by: None,
         references: Vec::new(),
@@ -109,7 +131,7 @@ pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
         files: read_files(&place.file, &directories),
     };
     if let Some(site) = sites.iter().find(is_here) {
-        let others = same_lock(site, &sites, &directories);
+        let others = same_lock(site, sites, &directories);
         return Ok(SourceLock {
             name: site.name.clone().filter(|name| !name.is_empty()),
             wrapper: site.wrapper.clone(),
@@ -117,7 +139,7 @@ pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
                 .iter()
                 .map(|other| format!("{}:{}", other.place.file, other.place.line))
                 .collect(),
-            ..with_calls(unknown, site, others.iter().copied().chain([site]), &sites)?
+            ..with_calls(unknown, site, others.iter().copied().chain([site]), database)?
         });
     }
     // A hold in a helper fences all of its callers.
@@ -126,25 +148,26 @@ pub fn read(place: &SourceRef) -> Result<SourceLock, InitError> {
         (!callers.is_empty()).then_some((call, callers))
     });
     if let Some((call, callers)) = in_helper {
-        return with_calls(unknown, call, callers.into_iter(), &sites);
+        return with_calls(unknown, call, callers.into_iter(), database);
     }
     Ok(SourceLock { not_found: Some(not_found(place, sites.iter().filter(is_in_file))), ..unknown })
 }
 
-/// Returns the file's canonical path, if the file has the line.
-fn check_place(place: &SourceRef) -> Result<PathBuf, InitError> {
+/// Returns the file's canonical path and its text, if the file has the line.
+fn check_place(place: &SourceRef) -> Result<(PathBuf, Vec<u8>), InitError> {
     let file = place.file.display();
     let unreadable = |error| {
         InitError::Invalid(format!("--source: {file}: {error}. Run init in the directory of the project"))
     };
-    let lines = String::from_utf8_lossy(&fs::read(&place.file).map_err(unreadable)?).lines().count();
+    let text = fs::read(&place.file).map_err(unreadable)?;
+    let lines = String::from_utf8_lossy(&text).lines().count();
     if !(1..=lines).contains(&(place.line as usize)) {
         return Err(InitError::Invalid(format!(
             "--source: {file} has {}: name the one that takes the lock",
             plural(lines, "line")
         )));
     }
-    fs::canonicalize(&place.file).map_err(unreadable)
+    Ok((fs::canonicalize(&place.file).map_err(unreadable)?, text))
 }
 
 /// Adds the library of `site`, and the declaration of `calls`.
@@ -152,33 +175,32 @@ fn with_calls<'a>(
     lock: SourceLock,
     site: &LockSite,
     calls: impl Iterator<Item = &'a LockSite>,
-    all: &[LockSite],
+    database: Option<GuardedDatabase>,
 ) -> Result<SourceLock, InitError> {
-    if let Some(obstacle) = obstacle(site) {
+    let fenceable = Fenceable::in_source(Some(site.language), site.clients, Some(&site.api), database);
+    let obstacle = match fenceable {
+        Fenceable::ByApiServer => {
+            Some("it elects a leader on a Lease: pass --lease instead of --source".to_owned())
+        }
+        Fenceable::NotNeeded | Fenceable::JobOption => Some(fenceable.advice(site.api.token)),
+        Fenceable::Yes(_) | Fenceable::Unknown | Fenceable::NoGuard(_) | Fenceable::NoLibrary(_) => None,
+    };
+    if let Some(obstacle) = obstacle {
         return Err(InitError::Invalid(format!(
-            "--source: the lock at {} is not fenced this way, because {obstacle}",
+            "--source: the lock at {} is not fenced this way: {obstacle}",
             lock.place
         )));
     }
-    let references: BTreeSet<_> = calls.map(|call| reference(call, all)).collect();
+    let references: BTreeSet<_> = calls.map(|call| call.id.clone()).collect();
     Ok(SourceLock {
+        fenceable,
+        clients: site.clients,
         library: site.api.library.to_string(),
         token: site.api.token,
         declared_by: site.declared_by.as_ref().map(ToString::to_string),
         references: references.into_iter().collect(),
         ..lock
     })
-}
-
-/// The entry of the annotation that declares a call. A call's label is merely its first argument, which may be a
-/// duration. Unless that is the lock's name, the function is a better name, if it takes no other lock.
-fn reference(site: &LockSite, all: &[LockSite]) -> String {
-    let is_other_lock = |other: &LockSite| {
-        other.own.file == site.own.file && other.own.function == site.own.function && other.key != site.key
-    };
-    let by_function =
-        site.own.label != site.name && site.own.function.is_some() && !all.iter().any(is_other_lock);
-    CallReference { label: site.own.label.clone().filter(|_| !by_function), ..site.own.clone() }.to_string()
 }
 
 /// The other calls that take the lock of `site`.
@@ -190,11 +212,11 @@ fn same_lock<'a>(site: &LockSite, sites: &'a [LockSite], directories: &[&Path]) 
         module.as_ref().is_none_or(|module| file.is_ok_and(|file| file.starts_with(module)))
     };
     let is_same_lock = |other: &&LockSite| {
-        let has_same_name =
-            site.name.as_ref().is_some_and(|name| !name.starts_with('{')) && other.name == site.name;
         // One LockProvider serves all tasks of an application.
         let has_same_provider = &*site.api.store == "ShedLock" && is_in_module(other);
-        other.place != site.place && other.api.store == site.api.store && (has_same_name || has_same_provider)
+        other.place != site.place
+            && other.api.store == site.api.store
+            && (other.id == site.id || has_same_provider)
     };
     sites.iter().filter(is_same_lock).collect()
 }
@@ -224,18 +246,16 @@ fn has_build_file(directory: &Path) -> bool {
 }
 
 /// Searches a whole project, because a call may take its lock through a function in another file.
-/// Returns the lock sites and the calls inside helpers.
-fn find_sites(root: &Path) -> Result<(Vec<LockSite>, Vec<LockSite>), ScanError> {
+fn find_sites(root: &Path) -> Result<Survey, ScanError> {
     let config = AuditConfig::read(None)?;
-    let patterns = Patterns::new(&config.wrappers);
+    let patterns = config.patterns();
     let options = ReadOptions {
         exclude: &Exclude::new(&config.exclude)?,
         namespace: config.namespace.as_deref().unwrap_or("default"),
         patterns: Some(&patterns),
         render: RenderOptions { timeout: None, charts: &[], values: &[], progress: &|_, _, _| {} },
     };
-    let (_, survey) = files::read(&[root.to_string_lossy().into_owned()], &options)?;
-    Ok((survey.sites, survey.internals))
+    Ok(files::read(&[root.to_string_lossy().into_owned()], &options)?.1)
 }
 
 fn not_found<'a>(place: &SourceRef, in_file: impl Iterator<Item = &'a LockSite>) -> String {

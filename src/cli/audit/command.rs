@@ -18,7 +18,6 @@ use fencedlock_audit::{
         files::ReadOptions,
         render::{RenderOptions, ValuesFile},
     },
-    source::Patterns,
 };
 use fencedlock_core::util::text::{plural, printable, shell_quoted, shorten};
 use k8s_openapi::jiff::Timestamp;
@@ -79,7 +78,7 @@ pub(crate) struct Args {
     /// List all input that was not read, instead of one example of each kind
     #[arg(long, conflicts_with = "cluster")]
     list_unread: bool,
-    /// List every site of each undeclared lock, and its finding
+    /// List every undeclared lock with each of its sites, and every finding
     #[arg(long)]
     verbose: bool,
     /// Ignore the findings in this baseline file, created with --write-baseline
@@ -226,7 +225,7 @@ fn read_files(args: &Args, config: &AuditConfig, namespace: &str) -> Result<(Pro
     let progress = |number, total, path: &Path| {
         show(&shorten(&format!("Rendering {number}/{total}: {}", printable(&path.to_string_lossy())), 78));
     };
-    let patterns = Patterns::new(&config.wrappers);
+    let patterns = config.patterns();
     let options = ReadOptions {
         exclude: &Exclude::new(&[args.exclude.as_slice(), config.exclude.as_slice()].concat())?,
         namespace,

@@ -14,9 +14,10 @@ use crate::cli::{
 };
 
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    let source = args.source.as_ref().map(source::read).transpose()?;
+    let named = database_type(args)?;
+    let source = args.source.as_ref().map(|place| source::read(place, named)).transpose()?;
     let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
-    let mut choices = args.choices(database_type(args)?.unwrap_or(by_default));
+    let mut choices = args.choices(named.unwrap_or(by_default));
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
     facts.source = source;
@@ -27,6 +28,10 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
                 if let Err(problem) = choices.answer(flag, &ask(&question)?) {
                     writeln!(io::stderr(), "Invalid: {problem}.")?;
                 }
+            }
+            Err(InitError::Missing { .. }) => {
+                let lines = fencedlock_init::missing_flags(&facts, catalogue.as_ref(), &choices);
+                return Err(Failure::Other(lines.join("\n  ")));
             }
             result => break result?,
         }

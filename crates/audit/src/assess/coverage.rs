@@ -16,7 +16,10 @@ use fencedlock_rules::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
-use crate::inventory::{Inventory, leases::LeaseTransitions};
+use crate::{
+    inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions},
+    source::PossibleLock,
+};
 
 /// What the guards cover, where that is known, by namespace and name.
 #[derive(Debug, Default)]
@@ -28,6 +31,8 @@ pub struct Coverages {
     warnings: ByName<Vec<Condition>>,
     problems: ByName<Vec<Problem>>,
     pub(crate) transitions: LeaseTransitions,
+    pub(crate) traits: WorkloadTraits,
+    pub(crate) possible_locks: Vec<PossibleLock>,
 }
 
 impl Coverages {
@@ -84,6 +89,7 @@ impl Coverages {
         self.warnings.extend(other.warnings);
         self.problems.extend(other.problems);
         self.transitions.extend(other.transitions);
+        self.traits.extend(other.traits);
     }
 
     /// The results that the operator recorded.
@@ -111,7 +117,7 @@ impl Coverages {
             locks: ByName::new(),
             warnings: warnings.collect(),
             problems,
-            transitions: LeaseTransitions::new(),
+            ..Self::default()
         }
     }
 

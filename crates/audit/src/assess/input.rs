@@ -31,7 +31,6 @@ pub use super::{
 use crate::{
     baseline::Baseline,
     inventory::{Declarations, Inventory, scaffold},
-    source::StoreClients,
 };
 
 /// The input of an audit: all collected objects.
@@ -87,20 +86,14 @@ impl AuditInput {
     /// Computes the verdicts and findings for all collected objects, and the coverage of each boundary.
     pub fn evaluate(self, options: &AuditOptions) -> (Assessment, Coverages) {
         let (mut result, coverages) = self.evaluate_objects(options);
-        finish(&mut result, options);
+        finish(&mut result, &coverages, options);
         (result, coverages)
     }
 
     /// Generates a manifest for each undeclared lock.
     pub fn scaffold(self, options: &AuditOptions) -> String {
         let inventory = self.inventory.clone();
-        scaffold::manifests(
-            &self.evaluate(options).0.unclassified,
-            &inventory,
-            &[],
-            StoreClients::default(),
-            "",
-        )
+        scaffold::manifests(&self.evaluate(options).0.unclassified, &inventory, &[], "")
     }
 
     /// Evaluates the objects, without the steps of [`finish`].
@@ -145,7 +138,7 @@ impl AuditInput {
         );
         // These take most of the memory and are no longer needed.
         drop((boundaries, locks));
-        let detected = inventory.detect(&declared, options.is_cluster);
+        let detected = inventory.detect(&declared, options.is_cluster, &mut coverages.traits);
         let undeclared = detected.unclassified.iter().map(|lock| lock.locate(lock.finding()));
         for (object, place, suppressions, finding) in detected.findings.into_iter().chain(undeclared) {
             record_findings(&mut result.findings, &object, &place, &suppressions, options.now, [finding]);
@@ -158,14 +151,16 @@ impl AuditInput {
 }
 
 /// Applies the configured severities and the baseline, and sorts the findings.
-pub(super) fn finish(result: &mut Assessment, options: &AuditOptions) {
+pub(super) fn finish(result: &mut Assessment, coverages: &Coverages, options: &AuditOptions) {
     let removed =
         options.baseline.iter().flat_map(|baseline| removed_critical_locks(baseline, &result.locks));
     result.findings.extend(removed);
     let total = result.findings.len();
     result.findings.retain_mut(|located| apply_severity(located, &options.severities));
     result.off = total - result.findings.len();
-    if let Some(baseline) = &options.baseline {
+    if let Some(mut baseline) = options.baseline.clone() {
+        baseline.raise(result.findings.iter().filter(|found| coverages.traits.is_disabled_election(found)));
+        let baseline = &baseline;
         let outdated = baseline
             .outdated(&result.findings, options.now)
             .into_iter()
@@ -239,7 +234,11 @@ fn insert_declaration<Spec: PartialEq, Status>(
 }
 
 /// Locates a finding in the baseline file instead of a manifest.
-fn locate_in_baseline(baseline: &Baseline, object: ObjectId, finding: AuditFinding) -> LocatedFinding {
+pub(super) fn locate_in_baseline(
+    baseline: &Baseline,
+    object: ObjectId,
+    finding: AuditFinding,
+) -> LocatedFinding {
     let place = SourceLocation {
         file: baseline.file.clone(),
         line: u32::from(!baseline.file.is_empty()),

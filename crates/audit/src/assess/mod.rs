@@ -15,5 +15,6 @@ pub mod project;
 pub mod read;
 mod run_commands;
 mod shared_tables;
+mod source_baseline;
 pub mod survey;
 pub(crate) mod verdicts;

@@ -15,12 +15,14 @@ use fencedlock_catalog::findings::{
     Severity,
     object::{LocatedFinding, ObjectId, SourceLocation},
 };
+use k8s_openapi::jiff::Timestamp;
 
 use super::{
     coverage::Coverages,
-    input::{AuditInput, finish},
+    input::{AuditInput, finish, locate_in_baseline},
     lookup::AuditOptions,
     read::AuditItem,
+    source_baseline,
     survey::Survey,
     verdicts::{Assessment, EvaluatedLock, record_findings},
 };
@@ -59,7 +61,7 @@ impl Project {
                 locks.filter(|item| matches!(item, AuditItem::Lock(_))).filter_map(AuditItem::identity);
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
-        let (mut result, coverages) = if is_rendered {
+        let (mut result, mut coverages) = if is_rendered {
             evaluate_each(&self.environments, &options)
         } else {
             input(self.environments.pop().unwrap_or_default().items).evaluate_objects(&options)
@@ -74,26 +76,17 @@ impl Project {
                 found.finding.severity = Severity::Warning;
             }
         }
-        let sites = survey.sites.iter().map(|site| (site, site.declared_by.is_none()));
-        for (site, is_reported) in sites.chain(survey.internals.iter().map(|call| (call, false))) {
-            let (suppressions, invalid) = &site.suppressions;
-            let findings =
-                invalid.iter().cloned().chain(is_reported.then(|| finding_with_command(site, survey.stores)));
-            record_findings(
-                &mut result.findings,
-                &ObjectId::default(),
-                &site.place,
-                suppressions,
-                options.now,
-                findings,
-            );
-        }
+        record_source_findings(&mut result.findings, survey, options.now);
+        coverages.possible_locks.clone_from(&survey.possible);
         if let Some(baseline) = &mut options.baseline {
-            baseline.move_to_callers(&survey.sites, &survey.internals);
+            let ambiguous = source_baseline::identify(baseline, survey).into_iter();
+            result
+                .findings
+                .extend(ambiguous.map(|finding| locate_in_baseline(baseline, ObjectId::default(), finding)));
             baseline
                 .rename_findings(result.findings.iter().map(|found| (as_written(found), found)), &written);
         }
-        finish(&mut result, &options);
+        finish(&mut result, &coverages, &options);
         (result, coverages)
     }
 
@@ -106,8 +99,22 @@ impl Project {
             }
         }
         let undeclared = self.evaluate(&Survey::default(), options).0.unclassified;
-        scaffold::manifests(&undeclared, &inventory, &survey.sites, survey.stores, namespace)
+        scaffold::manifests(&undeclared, &inventory, &survey.sites, namespace)
     }
+}
+
+/// Adds the findings of the sites. A fault is reported once for each lock.
+fn record_source_findings(recorded: &mut Vec<LocatedFinding>, survey: &Survey, now: Timestamp) {
+    let mut faulty = HashSet::new();
+    let sites = survey.sites.iter().map(|site| (site, true));
+    for (site, is_site) in sites.chain(survey.internals.iter().map(|call| (call, false))) {
+        let (suppressions, invalid) = &site.suppressions;
+        let undeclared = (is_site && site.declared_by.is_none()).then(|| finding_with_command(site));
+        let fault = site.fault_finding().filter(|_| is_site && faulty.insert(&site.id));
+        let findings = invalid.iter().cloned().chain(undeclared).chain(fault);
+        record_findings(recorded, &ObjectId::default(), &site.place, suppressions, now, findings);
+    }
+    recorded.extend_from_slice(&survey.ambiguous_entries);
 }
 
 fn input(items: impl IntoIterator<Item = AuditItem>) -> AuditInput {

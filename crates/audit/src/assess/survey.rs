@@ -8,7 +8,7 @@ use fencedlock_catalog::findings::{
 use serde::Serialize;
 
 use super::verdicts::Assessment;
-use crate::source::{LockSite, StoreClients};
+use crate::source::{LockSite, PossibleLock, ProjectClients};
 
 /// Empty for the audit of a cluster.
 #[derive(Debug, Default)]
@@ -17,7 +17,11 @@ pub struct Survey {
     pub sites: Vec<LockSite>,
     /// The calls inside helpers, and releases.
     pub internals: Vec<LockSite>,
-    pub(crate) stores: StoreClients,
+    /// The possible locks, the most likely first.
+    pub possible: Vec<PossibleLock>,
+    pub clients: ProjectClients,
+    /// The findings for the entries of annotations that match several locks.
+    pub(crate) ambiguous_entries: Vec<LocatedFinding>,
     pub read: ReadCounts,
     /// Whether a path is a directory, so that the user did not choose each file.
     pub(crate) has_directories: bool,
@@ -37,6 +41,8 @@ pub struct ReadCounts {
     pub(crate) kustomizations: usize,
     /// Scanned source files.
     pub(crate) source_files: usize,
+    /// Source files that were skipped as tests.
+    pub(crate) skipped_tests: usize,
 }
 
 /// A kind of input.
@@ -51,6 +57,7 @@ pub enum UnreadKind {
     SourceFile,
     Reference,
     Directory,
+    TestFile,
 }
 
 impl UnreadKind {
@@ -77,6 +84,17 @@ pub struct Unread {
 }
 
 impl Survey {
+    /// The call that a finding reports as an undeclared lock.
+    pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
+        let index = self.sites.binary_search_by(|site| site.place.cmp(&found.place)).ok()?;
+        (*found.finding.rule == rule::UNCLASSIFIED_SOURCE_LOCK).then(|| &self.sites[index])
+    }
+
+    /// What a finding is about in JSON and in SARIF's first fingerprint, which name a call instead of its lock.
+    pub(crate) fn subject_of(&self, found: &LocatedFinding) -> String {
+        self.site_of(found).map_or_else(|| found.finding.about.clone(), |site| site.own.to_string())
+    }
+
     /// All unread input, by kind and location. A baseline hides a finding, but not that input is unread.
     pub fn unread(&self, result: &Assessment) -> Vec<Unread> {
         let reported = result.findings.iter().filter_map(|found| {

@@ -19,6 +19,7 @@ use super::{
     run_command::RunLock,
     sharing,
     summary::{self, WorkloadSummary},
+    traits::WorkloadTraits,
     volumes,
     workers::WorkerAccounts,
     workload,
@@ -145,12 +146,17 @@ impl Inventory {
 
     /// Combines the collected facts to detect locks.
     pub fn locks(self, declared: &Declarations) -> InventoryResult {
-        self.detect(declared, false)
+        self.detect(declared, false, &mut WorkloadTraits::default())
     }
 
     /// Like `locks`. In a cluster, elections on a Lease are omitted, because the Lease itself is listed and
     /// is more informative.
-    pub(crate) fn detect(mut self, declared: &Declarations, is_cluster: bool) -> InventoryResult {
+    pub(crate) fn detect(
+        mut self,
+        declared: &Declarations,
+        is_cluster: bool,
+        traits: &mut WorkloadTraits,
+    ) -> InventoryResult {
         let mut result = InventoryResult::default();
         let lease_permissions = self.rbac.resolve();
         let mut elections = Vec::new();
@@ -161,6 +167,12 @@ impl Inventory {
         for workload in &self.workloads {
             result.workloads += usize::from(workload.has_pods() && !workload.is_owned);
             let locks = elections::detect(workload, &self.configs, &lease_permissions);
+            let id = workload.reported_id();
+            traits.controllers.extend(locks.controller.map(|name| (id.clone(), name)));
+            traits.databases.extend(workload.database.map(|database| (id.clone(), database)));
+            traits
+                .disabled_elections
+                .extend(locks.disabled.into_iter().map(|container| (id.clone(), container)));
             for mut election in locks.elections {
                 let findings = std::mem::take(&mut election.findings).into_iter();
                 result.findings.extend(findings.map(|finding| election.lock.locate(finding)));

@@ -46,6 +46,10 @@ pub(super) struct WorkloadLocks {
     /// Findings for applications that must run as a single instance but do not.
     pub(super) findings: Vec<AuditFinding>,
     pub(super) roles: Vec<ContainerRole>,
+    /// The name of the other project whose controller it runs.
+    pub(super) controller: Option<&'static str>,
+    /// The containers whose election is switched off, although there are several pods.
+    pub(super) disabled: Vec<String>,
 }
 
 /// The state of leader election according to a container's settings.
@@ -110,6 +114,8 @@ pub(super) fn detect(
     for resolved in &containers {
         let (objects, others): (Vec<&SystemLock>, Vec<&SystemLock>) =
             resolved.locks.iter().partition(|lock| lock.is_object());
+        let known = objects.iter().find(|lock| lock.has_known_image);
+        detected.controller = detected.controller.or_else(|| known.map(|lock| lock.system));
         // A file lock only matters between pods that share a volume.
         let others =
             others.into_iter().filter(|lock| lock.kind != "file" || !workload.claims.written.is_empty());
@@ -209,7 +215,7 @@ fn resolve_container<'a>(
     let workload_name = systems::WorkloadName { name: &workload.id.name, namespace };
     let ContainerMatch { locks, single_instances: alone, takes_no_lock, is_pooler } =
         catalog().match_container(&view, workload_name);
-    let WorkloadLocks { findings, roles, .. } = detected;
+    let WorkloadLocks { findings, roles, disabled, .. } = detected;
     findings.extend(alone.iter().filter_map(|alone| single_instance_finding(workload, container, *alone)));
     let mut kinds: Vec<_> = is_pooler.then_some(RoleKind::Pooler).into_iter().collect();
     if let Some(backend) = &container.backend {
@@ -227,10 +233,14 @@ fn resolve_container<'a>(
     roles.extend(kinds.into_iter().map(|kind| ContainerRole { container: container.name.clone(), kind }));
     if let (ElectionState::Disabled(source), PodConcurrency::Several(why)) = (&state, &workload.concurrency) {
         let message = format!(
-            "container {:?}: leader election is disabled ({source}), and {why}: all pods are active at once",
+            "container {:?}: leader election is disabled ({source}), and {why}: all pods are active at once. \
+             Enable it, or run one pod",
             container.name
         );
-        findings.push(rule::RUNS_MORE_THAN_ONCE.finds(&container.name, message).at_most(Severity::Info));
+        // The pods of a DaemonSet usually work on their own nodes.
+        let severity = if &*workload.id.kind == "DaemonSet" { Severity::Info } else { Severity::Warning };
+        findings.push(rule::RUNS_MORE_THAN_ONCE.finds(&container.name, message).at_most(severity));
+        disabled.push(container.name.clone());
     }
     ResolvedContainer { container, settings, state, locks, takes_no_lock }
 }

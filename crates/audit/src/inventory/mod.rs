@@ -13,7 +13,7 @@
 //! - `fencing_off` recognises the setting that makes a worker library skip its fence.
 //! - `timing` checks election durations.
 //! - `sharing` finds workloads that exclude each other, and `disjoint_locks` those that should but do not.
-//! - `undeclared` groups workloads and the sites in source code into locks.
+//! - `undeclared` groups workloads and the sites in source code into locks, which `traits` helps to describe.
 //! - `scaffold` generates a FencedLock for each undeclared lock, and `scaffold_boundary` suggests its boundary.
 //! - `run_command` recognises `fencedlock run`, and `summary` describes a workload to `fencedlock init`.
 //! - `workers` relates locks to ServiceAccounts.
@@ -41,6 +41,7 @@ mod sharing;
 mod singleton;
 mod summary;
 mod timing;
+mod traits;
 mod undeclared;
 mod volumes;
 mod workers;
@@ -53,6 +54,7 @@ pub use detected_lock::{DetectedLock, LockMechanism, is_undeclared};
 pub(super) use permissions::AccountKey;
 pub(crate) use release::{Release, is_release};
 pub use summary::WorkloadSummary;
+pub(crate) use traits::WorkloadTraits;
 pub(crate) use undeclared::UndeclaredLock;
 pub(super) use workers::WorkerAccounts;
 pub use workload::pod_spec_pointer;

@@ -126,7 +126,7 @@ impl Release {
         if let Some(known) = catalog().chart(&self.chart) {
             containers.extend(known.iter().filter_map(|container| self.known_container(container, known)));
         } else {
-            find_images(&self.values, &self.chart, 1, &mut containers);
+            find_images(&self.values, &self.chart, true, 1, &mut containers);
         }
         let namespace = self.namespace.as_deref().map_or_else(|| id.namespace.clone(), Into::into);
         let target = ObjectId { namespace, ..id.clone() };
@@ -210,11 +210,23 @@ fn replicas(values: &Value) -> Option<i64> {
     autoscaled.or_else(|| values.get("replicaCount")).or_else(|| values.get("replicas"))?.as_i64()
 }
 
-/// Finds the containers of a general-purpose chart: the values that have an `image`.
-fn find_images(values: &Value, name: &str, inherited_replicas: i64, found: &mut Vec<InferredContainer>) {
+/// Finds the containers of a general-purpose chart: the values that have an `image`. Values that only name an image
+/// may belong to a component that is off, unless they `are_deployed`: at the top, or in a list of containers.
+fn find_images(
+    values: &Value,
+    name: &str,
+    are_deployed: bool,
+    inherited_replicas: i64,
+    found: &mut Vec<InferredContainer>,
+) {
+    const SIGNS_OF_USE: [&str; 7] =
+        ["enabled", "replicas", "replicaCount", "command", "args", "extraArgs", "env"];
     let Some(fields) = values.as_object().filter(|_| values["enabled"] != false) else { return };
     let replicas = replicas(values).unwrap_or(inherited_replicas);
-    if let Some(image) = values["image"]["repository"].as_str().or_else(|| values["image"].as_str()) {
+    let image = values["image"]["repository"].as_str().or_else(|| values["image"].as_str());
+    if let Some(image) =
+        image.filter(|_| are_deployed || SIGNS_OF_USE.iter().any(|key| fields.contains_key(*key)))
+    {
         let mut own = fields.clone();
         own.retain(|_, value| value.get("image").is_none());
         found.push(InferredContainer {
@@ -224,7 +236,13 @@ fn find_images(values: &Value, name: &str, inherited_replicas: i64, found: &mut 
         });
     }
     for (key, value) in fields {
-        find_images(value, key, replicas, found);
+        find_images(
+            value,
+            key,
+            name.to_ascii_lowercase().ends_with("containers") || name == "sidecars",
+            replicas,
+            found,
+        );
     }
 }
 

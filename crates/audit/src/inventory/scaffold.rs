@@ -25,7 +25,7 @@ use super::{
     singleton::Single,
     undeclared::UndeclaredLock,
 };
-use crate::source::{LockSite, SiteDeclaration, StoreClients};
+use crate::source::{LockSite, SiteDeclaration};
 
 /// Renders one YAML document per distinct detected lock, and suggests a boundary for each election whose
 /// workload is in `inventory`. Also declares the `sites` in source code, in `site_namespace`.
@@ -33,7 +33,6 @@ pub fn manifests(
     detected: &[DetectedLock],
     inventory: &Inventory,
     sites: &[LockSite],
-    stores: StoreClients,
     site_namespace: &str,
 ) -> String {
     let workers = inventory.workers();
@@ -80,14 +79,14 @@ pub fn manifests(
     }
     for UndeclaredLock { sites, .. } in locks.iter().filter(|lock| lock.detected.is_empty()) {
         let name = unique_name(&mut names, &site_namespace.into(), &site_name(sites[0]));
-        let _ = write_source_lock(&mut text, sites, &name, site_namespace, stores);
+        let _ = write_source_lock(&mut text, sites, &name, site_namespace);
     }
     text
 }
 
 /// Derives an object name from the fixed start of a lock's name, or else from its function.
 fn site_name(site: &LockSite) -> String {
-    let fixed = site.name.as_ref().and_then(|name| name.split(['{', '%']).next());
+    let fixed = site.name.as_ref().filter(|_| site.has_name()).and_then(|name| name.split(['{', '%']).next());
     let label =
         fixed.filter(|fixed| fixed.contains(|c: char| c.is_ascii_alphabetic())).or(site.function.as_deref());
     let words =
@@ -102,22 +101,16 @@ fn lease_in_source(site: &LockSite) -> Option<&str> {
 
 /// The value of the annotation that declares these sites.
 fn references(sites: &[&LockSite]) -> String {
-    Vec::from_iter(sites.iter().map(|site| site.reference()).collect::<BTreeSet<_>>()).join(", ")
+    Vec::from_iter(sites.iter().map(|site| site.id.as_str()).collect::<BTreeSet<_>>()).join(", ")
 }
 
-fn write_source_lock(
-    text: &mut String,
-    sites: &[&LockSite],
-    name: &str,
-    namespace: &str,
-    stores: StoreClients,
-) -> fmt::Result {
+fn write_source_lock(text: &mut String, sites: &[&LockSite], name: &str, namespace: &str) -> fmt::Result {
     let site = sites[0];
     let references = references(sites);
     let note = format!("{}:{}: {}", site.place.file, site.place.line, site.library());
     let head = LockHead::undecided(name, namespace, Some((SiteDeclaration::ANNOTATION, &references)));
     write!(text, "---\n# {}\n{head}", printable(&note))?;
-    writeln!(text, "  # If it is critical, {}.\n  coordinator:", site.api.how_to_fence(stores))?;
+    writeln!(text, "  # If it is critical, {}.\n  coordinator:", site.how_to_fence())?;
     if &*site.api.store == "Lease" {
         writeln!(text, "    lease:\n      name: {}", quoted(lease_in_source(site).unwrap_or_default()))
     } else {

@@ -7,7 +7,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use fencedlock_catalog::findings::{AuditFinding, catalogue as rule, object::ObjectId};
+use fencedlock_catalog::findings::{AuditFinding, Severity, catalogue as rule, object::ObjectId};
 
 use super::settings::{ElectionSetting, SettingKind, parse_duration};
 
@@ -72,7 +72,9 @@ pub(crate) fn check(
             seconds(times.step_down_after),
             seconds(times.lease_duration),
         );
-        findings.push(rule::LEASE_TIMING_WITHOUT_MARGIN.finds(container, message));
+        // Another project chose the defaults.
+        let severity = if is_set { Severity::Warning } else { Severity::Info };
+        findings.push(rule::LEASE_TIMING_WITHOUT_MARGIN.finds(container, message).at_most(severity));
     }
     if let Some((lease_duration, source)) =
         lease.filter(|(lease_duration, _)| *lease_duration >= LONG_LEASE_THRESHOLD)

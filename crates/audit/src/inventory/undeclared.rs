@@ -1,18 +1,22 @@
-//! Groups the undeclared calls and workloads into locks, and orders those by danger.
+//! Groups the undeclared calls and workloads into locks, and orders those.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
+    time::Duration,
 };
 
-use fencedlock_catalog::{findings::object::SourceLocation, systems::Risk};
+use fencedlock_catalog::{
+    findings::object::SourceLocation,
+    systems::{Risk, catalog},
+};
 
 use super::{
     detected_lock::{DetectedLock, LockMechanism},
     leases::LeaseTransitions,
     release::is_release,
+    traits::WorkloadTraits,
 };
-use crate::source::LockSite;
+use crate::source::{Fenceable, LockSite};
 
 /// One lock, with everything that shows it. At least one of its lists has an entry.
 #[derive(Debug, Default)]
@@ -39,7 +43,8 @@ fn identity(lock: &DetectedLock) -> (Option<&str>, Option<&str>, Option<&str>) {
 }
 
 impl<'a> UndeclaredLock<'a> {
-    /// The most dangerous lock comes first.
+    /// The locks that exclude nobody come first, then those that expire, the shortest expiry first. The others are
+    /// only grouped by their risk.
     pub(crate) fn all(
         detected: &'a [DetectedLock],
         sites: &'a [LockSite],
@@ -56,7 +61,7 @@ impl<'a> UndeclaredLock<'a> {
         }
         let mut in_source: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for site in sites.iter().filter(|site| site.declared_by.is_none()) {
-            in_source.entry((&*site.api.store, &site.key)).or_default().push(site);
+            in_source.entry((&*site.api.store, &site.id)).or_default().push(site);
         }
         let mut locks: Vec<_> = in_manifests.into_values().collect();
         let mut unmatched = Vec::new();
@@ -72,7 +77,12 @@ impl<'a> UndeclaredLock<'a> {
         }
         locks.append(&mut unmatched);
         locks.sort_by_cached_key(|lock| {
-            (lock.risk(), Reverse(lock.transitions), Reverse(lock.sites.len()), lock.places().next().cloned())
+            (
+                !lock.has_fault(),
+                lock.risk(),
+                lock.expiry().unwrap_or(Duration::MAX),
+                lock.places().next().cloned(),
+            )
         });
         locks
     }
@@ -102,6 +112,44 @@ impl<'a> UndeclaredLock<'a> {
     pub(crate) fn risk(&self) -> Risk {
         let in_source = self.sites.iter().map(|site| site.api.risk).min();
         in_source.unwrap_or_else(|| self.store().map_or(Risk::Singleton, Risk::of_store))
+    }
+
+    pub(crate) fn has_fault(&self) -> bool {
+        self.sites.iter().any(|site| site.fault.is_some())
+    }
+
+    /// The shortest expiry that a site shows.
+    pub(crate) fn expiry(&self) -> Option<Duration> {
+        self.sites.iter().filter_map(|site| site.expiry).min()
+    }
+
+    /// A lock can be fenced only if each of its sites can.
+    pub(crate) fn fenceable(&self, traits: &WorkloadTraits) -> Fenceable {
+        let rank = |answer: &Fenceable| match answer {
+            Fenceable::NoGuard(_) | Fenceable::NoLibrary(_) | Fenceable::JobOption => 0,
+            Fenceable::Yes(_) | Fenceable::ByApiServer => 1,
+            Fenceable::Unknown => 2,
+            Fenceable::NotNeeded => 3,
+        };
+        self.sites.iter().map(|site| site.fenceable()).min_by_key(rank).unwrap_or_else(|| {
+            match self.store() {
+                Some("Lease") => Fenceable::ByApiServer,
+                Some(_) => Fenceable::Unknown,
+                None => {
+                    let database = self.detected.first().and_then(|lock| traits.databases.get(&lock.object));
+                    database.copied().map_or(Fenceable::Unknown, Fenceable::Yes)
+                }
+            }
+        })
+    }
+
+    /// The name of the other project whose controller elects a leader with this lock.
+    pub(crate) fn controller(&self, traits: &WorkloadTraits) -> Option<&'a str> {
+        let lock = self.detected.first().filter(|_| self.sites.is_empty())?;
+        let (_, namespace, lease) = identity(lock);
+        namespace?;
+        let by_lease = || Some(catalog().controllers(&[], lease).first()?.name.as_str());
+        traits.controllers.get(&lock.object).copied().or_else(by_lease)
     }
 
     /// The sites, and then the manifests.

@@ -22,7 +22,9 @@ use super::{
     relation::{self, Labels, Relation},
     run_command::RunLock,
     singleton::{self, Single},
+    traits,
 };
+use crate::source::GuardedDatabase;
 
 /// The volume claim data of an object.
 #[derive(Clone, Debug)]
@@ -55,6 +57,8 @@ pub struct Workload {
     pub(super) images: Box<[String]>,
     pub(super) containers: Vec<ParsedContainer>,
     pub(super) singletons: Vec<Single>,
+    /// The database to which a singleton connects.
+    pub(super) database: Option<GuardedDatabase>,
     pub(super) suppressions: Vec<Suppression>,
     /// Findings for invalid suppression annotations.
     pub(super) suppression_errors: Vec<AuditFinding>,
@@ -184,6 +188,9 @@ pub(crate) fn parse(
             .chain(list("containers"))
             .filter_map(|container| Some(container.get("image")?.as_str()?.to_owned()))
             .collect(),
+        database: pods
+            .filter(|_| !singletons.is_empty())
+            .and_then(|pod| traits::database_of(pod, is_long_running)),
         singletons,
         suppressions,
         suppression_errors,

@@ -37,6 +37,8 @@ pub enum ChunkContent {
     Kustomization(PathBuf),
     /// The path of a file that is not named like a manifest, and that the caller selected.
     OtherFile(PathBuf),
+    /// A file that the caller would select, but not in its directory. The path is below the given directory.
+    SkippedFile(PathBuf),
     /// A file or document beyond a size limit: its first bytes, and a message that names the limit.
     TooLarge(Vec<u8>, String),
     /// The reason why a directory was not read.

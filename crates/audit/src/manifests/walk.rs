@@ -131,7 +131,10 @@ fn walk_paths(
             if !walk.read_directory(root)? {
                 walk.empty.remove(path);
             }
-        } else if path.file_name().is_some_and(|name| (selection.other_files)(Path::new(name), EXPLICIT)) {
+        } else if path
+            .file_name()
+            .is_some_and(|name| (selection.other_files)(&selected_as(path, Path::new(name)), EXPLICIT))
+        {
             walk.send(path, ChunkContent::OtherFile(path.to_owned()), EXPLICIT);
         } else {
             read_file(path, EXPLICIT, walk.sender)?;
@@ -284,14 +287,21 @@ impl<'a> Walk<'a> {
                 let is_patch = !self.patches.is_empty()
                     && child.canonicalize().is_ok_and(|child| self.patches.contains(&child));
                 read_file(&child, FileOrigin { is_patch, ..origin }, self.sender)?;
-            } else if kind.is_file()
-                && (self.selection.other_files)(child.strip_prefix(root).unwrap_or(&child), origin)
-                && is_own()
-            {
-                self.empty.remove(root);
-                self.send(&child, ChunkContent::OtherFile(child.clone()), origin);
-            } else if kind.is_file() && (self.selection.other_files)(Path::new(&file_name), origin) {
-                self.report_skipped(root, &child, foreign.as_deref(), origin);
+            } else if kind.is_file() {
+                let below = child.strip_prefix(root).unwrap_or(&child);
+                let name = if foreign.is_none() { selected_as(&child, below) } else { below.to_owned() };
+                if (self.selection.other_files)(&name, origin) && is_own() {
+                    self.empty.remove(root);
+                    self.send(&child, ChunkContent::OtherFile(child.clone()), origin);
+                } else if name
+                    .file_name()
+                    .is_some_and(|name| (self.selection.other_files)(Path::new(name), origin))
+                {
+                    if foreign.is_none() {
+                        self.send(&child, ChunkContent::SkippedFile(name.clone()), origin);
+                    }
+                    self.report_skipped(root, &root.join(name), foreign.as_deref(), origin);
+                }
             }
         }
         Ok(true)
@@ -341,6 +351,20 @@ impl<'a> Walk<'a> {
         }
         Ok(())
     }
+}
+
+/// The `name` by which a file is selected. A script without an extension counts as a shell script.
+fn selected_as(file: &Path, name: &Path) -> PathBuf {
+    let is_script = || {
+        let mut start = [0; 2];
+        // Opening a FIFO would block, and reading it would consume its input.
+        file.is_file()
+            && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+            && start == *b"#!"
+    };
+    let may_be_script =
+        name.extension().is_none_or(|extension| ["cgi", "fcgi", "cron"].iter().any(|own| extension == *own));
+    if may_be_script && is_script() { name.with_extension("sh") } else { name.to_owned() }
 }
 
 fn is_named_like_a_manifest(path: &Path) -> bool {

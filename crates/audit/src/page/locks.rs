@@ -97,6 +97,7 @@ fn content(assessment: &Assessment, filter: &Filter, context: &PageContext<'_>) 
                 }
             }
         }
+        (super::possible::render(&context.coverages.possible_locks))
         @if locks.is_empty() && filter.is_set() { p { "No lock matches this filter." } }
         @if locks.len() > limit { (pagination(filter, locks.len(), offset)) }
     }

@@ -14,6 +14,7 @@ pub mod lock;
 mod locks;
 mod overview;
 mod owners;
+mod possible;
 mod problems;
 mod timeline;
 

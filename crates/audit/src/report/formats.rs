@@ -56,7 +56,7 @@ impl AuditReport<'_> {
         match format {
             Format::Table => table::write(out, result, coverages, survey, &style),
             Format::Json => writeln!(out, "{}", json::render(result, coverages, survey, options)?),
-            Format::Sarif => writeln!(out, "{}", sarif::render(result)?),
+            Format::Sarif => writeln!(out, "{}", sarif::render(result, survey)?),
             Format::JUnit => writeln!(out, "{}", junit::render(result)?.trim_end()),
             Format::PolicyReport => writeln!(out, "{}", policy_report::render(result, options.now)?),
             Format::Html => {
@@ -176,7 +176,8 @@ mod tests {
             Some(true),
             "expected the SARIF schema"
         );
-        let text = sarif::render(&assessment().0).unwrap();
+        let (result, survey, _) = assessment();
+        let text = sarif::render(&result, &survey).unwrap();
         let mut log: Value = serde_json::from_str(&text).unwrap();
         assert_eq!(validation_errors(&schema, &log), Vec::<String>::new());
         // Check that the schema rejects an invalid log.

@@ -25,7 +25,7 @@ use crate::{
         verdicts::{Assessment, EvaluatedLock},
     },
     inventory::{DetectedLock, LockMechanism, UndeclaredLock, is_release},
-    source::{LockSite, StoreClients},
+    source::{Fenceable, LockSite, PossibleKind, PossibleLock},
 };
 
 /// The version of the report format.
@@ -49,8 +49,12 @@ pub(crate) struct JsonReport<'a> {
     unclassified: Vec<Unclassified<'a>>,
     /// The calls in source code that take a lock, declared or not.
     source_locks: Vec<SourceLock<'a>>,
-    /// The entries of `unclassified` and the undeclared `sourceLocks`, grouped into locks, most dangerous first.
+    /// The entries of `unclassified` and the undeclared `sourceLocks`, grouped into locks. Those that exclude
+    /// nobody come first, and then those that expire, the shortest expiry first.
     undeclared_locks: Vec<Undeclared<'a>>,
+    /// The calls and dependencies whose names suggest a lock, and that no pattern explains. The most likely one
+    /// comes first.
+    possible_locks: Vec<Possible<'a>>,
     read: ReadCounts,
     /// The input that was not read, or only in part.
     unread: Vec<UnreadInput<'a>>,
@@ -63,6 +67,9 @@ pub(crate) struct JsonReport<'a> {
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Undeclared<'a> {
+    /// The identity of a lock in source code, as in baselines and annotations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<&'a str>,
     /// The name, with the namespace of a Kubernetes object; absent if it is unknown or the lock has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
@@ -71,6 +78,10 @@ struct Undeclared<'a> {
     risk: Risk,
     /// The explanation of the risk.
     why: &'static str,
+    /// The shortest expiry that the code shows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expiry_seconds: Option<f64>,
+    fenceable: FenceableAnswer,
     /// How often the Lease has changed its holder; absent unless the Lease itself was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     transitions: Option<u64>,
@@ -80,10 +91,57 @@ struct Undeclared<'a> {
     objects: Vec<Object<'a>>,
 }
 
+/// Whether a lock can be fenced in its language, with its database client and store.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct FenceableAnswer {
+    /// `yes`, `no`, `unknown` or `not needed`.
+    answer: &'static str,
+    /// The store that would refuse a former owner, or the obstacle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<&'static str>,
+}
+
+impl From<Fenceable> for FenceableAnswer {
+    fn from(fenceable: Fenceable) -> Self {
+        Self { answer: fenceable.answer(), detail: fenceable.detail() }
+    }
+}
+
+/// A function or a dependency that may take a lock.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Possible<'a> {
+    /// The function as it is called, or the dependency. This entry of `notLocks` dismisses it.
+    name: &'a str,
+    kind: PossibleKind,
+    /// Whether it is among the first ten, which the table shows.
+    shown: bool,
+    /// The entry of `wrappers` that confirms it.
+    confirm: String,
+    sites: Vec<PossibleCall<'a>>,
+}
+
+/// A call of a possible lock, or the line that lists a dependency.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct PossibleCall<'a> {
+    #[serde(flatten)]
+    at: At<'a>,
+    /// The enclosing function.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    function: Option<&'a str>,
+    /// The name of the lock, if the call shows one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lock: Option<&'a str>,
+}
+
 /// A call in source code that takes a lock.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct SourceLock<'a> {
+    /// The identity of the lock, as in baselines and annotations.
+    id: &'a str,
     library: &'a str,
     /// The project's function through which the library is called.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -99,6 +157,7 @@ struct SourceLock<'a> {
     declared_by: Option<Object<'a>>,
     /// The steps that fence the lock, if it is critical.
     how_to_fence: String,
+    fenceable: FenceableAnswer,
     /// The helper around the call, if no caller of it was found. Name it in `wrappers` of the configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     helper_without_callers: Option<&'a str>,
@@ -210,8 +269,8 @@ struct JsonFinding<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     object: Option<Object<'a>>,
     /// The affected field, boundary or container; absent if the finding concerns the whole object.
-    #[serde(skip_serializing_if = "str::is_empty")]
-    about: &'a str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    about: String,
     message: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     at: Option<At<'a>>,
@@ -297,13 +356,14 @@ pub(crate) fn render(
             off: result.off,
         },
         locks: result.locks.iter().map(|evaluated| lock(evaluated, coverages)).collect(),
-        findings: result.findings.iter().map(|found| finding(found, coverages)).collect(),
+        findings: result.findings.iter().map(|found| finding(found, coverages, survey)).collect(),
         unclassified: result.unclassified.iter().map(unclassified).collect(),
-        source_locks: survey.sites.iter().map(|site| source_lock(site, survey.stores)).collect(),
+        source_locks: survey.sites.iter().map(source_lock).collect(),
         undeclared_locks: UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
             .iter()
-            .map(undeclared_lock)
+            .map(|lock| undeclared_lock(lock, coverages))
             .collect(),
+        possible_locks: survey.possible.iter().enumerate().map(possible_lock).collect(),
         read: survey.read,
         notes: result.unread.iter().map(String::as_str).collect(),
         unread: unread
@@ -357,12 +417,12 @@ fn lock<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Lock<'a> {
     }
 }
 
-fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages) -> JsonFinding<'a> {
+fn finding<'a>(found: &'a LocatedFinding, coverages: &Coverages, survey: &Survey) -> JsonFinding<'a> {
     JsonFinding {
         rule: found.finding.rule.id,
         severity: found.finding.severity,
         object: (!found.object.kind.is_empty()).then(|| object(&found.object)),
-        about: &found.finding.about,
+        about: survey.subject_of(found),
         message: &found.finding.message,
         at: location(&found.place),
         checked_at: coverages.finding_checked_at(found).map(Time),
@@ -403,29 +463,49 @@ fn unclassified(found: &DetectedLock) -> Unclassified<'_> {
     }
 }
 
-fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>) -> Undeclared<'a> {
+fn undeclared_lock<'a>(lock: &UndeclaredLock<'a>, coverages: &Coverages) -> Undeclared<'a> {
     let mut objects: Vec<_> = lock.detected.iter().map(|found| &found.object).collect();
     objects.dedup();
     Undeclared {
+        id: lock.sites.first().map(|site| site.id.as_str()),
         name: lock.name(),
         r#type: lock.kind(),
         risk: lock.risk(),
         why: undeclared::describe(lock.risk()).1,
+        expiry_seconds: lock.expiry().map(|expiry| expiry.as_secs_f64()),
+        fenceable: lock.fenceable(&coverages.traits).into(),
         transitions: lock.transitions,
         sites: lock.sites.iter().filter_map(|site| location(&site.place)).collect(),
         objects: objects.into_iter().map(object).collect(),
     }
 }
 
-fn source_lock(site: &LockSite, stores: StoreClients) -> SourceLock<'_> {
+fn possible_lock((rank, lock): (usize, &PossibleLock)) -> Possible<'_> {
+    let sites = lock.sites.iter().map(|site| PossibleCall {
+        at: At { file: &site.place.file, line: site.place.line },
+        function: site.function.as_deref(),
+        lock: site.lock.as_deref(),
+    });
+    Possible {
+        name: &lock.name,
+        kind: lock.kind,
+        shown: rank < PossibleLock::MAX_SHOWN,
+        confirm: lock.confirmation(),
+        sites: sites.collect(),
+    }
+}
+
+fn source_lock(site: &LockSite) -> SourceLock<'_> {
     SourceLock {
+        id: &site.id,
         library: &site.api.library,
         wrapper: site.wrapper.as_deref(),
         lock: Taken { kind: &site.api.store, namespace: None, name: site.name.as_deref() },
         function: site.function.as_deref(),
         at: At { file: &site.place.file, line: site.place.line },
         declared_by: site.declared_by.as_ref().map(object),
-        how_to_fence: site.api.how_to_fence(stores),
+        how_to_fence: site.how_to_fence(),
+        fenceable: site.fenceable().into(),
         helper_without_callers: site.helper_without_callers.as_deref(),
     }
 }

@@ -1,11 +1,13 @@
 //! Formats the result of an audit, with one module per format. No evaluation happens here.
 
+mod columns;
 mod counts;
 mod formats;
 mod json;
 mod junit;
 mod next_commands;
 mod policy_report;
+mod possible;
 mod sarif;
 pub mod table;
 mod undeclared;

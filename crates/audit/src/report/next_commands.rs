@@ -1,14 +1,15 @@
 //! Chooses the commands with which the text report ends.
 
-use fencedlock_catalog::findings::{Severity, object::LocatedFinding};
+use fencedlock_catalog::findings::{Severity, catalogue, object::LocatedFinding};
 use fencedlock_core::util::text::shell_quoted;
 
 use super::{counts::unexcused, undeclared::Listed, unread};
 use crate::{
     assess::verdicts::Assessment,
     init_command::init_command,
-    inventory::{LockMechanism, UndeclaredLock, is_undeclared},
+    inventory::{LockMechanism, is_undeclared},
     next_step,
+    source::{Fenceable, GuardedDatabase},
 };
 
 const MAX_COMMANDS: usize = 3;
@@ -38,12 +39,13 @@ pub(super) fn choose(
     let problem =
         unexcused(result).find(|found| !is_undeclared(found.finding.rule) && !unread::is_summarized(found));
     let is_error = |found: &&LocatedFinding| found.finding.severity == Severity::Error;
-    let mut open =
-        locks.iter().filter(|listed| listed.excuse.is_none()).map(|listed| &listed.lock).peekable();
+    let mut open = locks.iter().filter(|listed| listed.excuse.is_none()).peekable();
     let has_open = open.peek().is_some();
     let candidates = [
-        problem.filter(is_error).map(about),
-        open.find_map(|lock| init(lock)).map(|command| (command, "fence the first lock that init supports")),
+        problem
+            .filter(|found| is_error(found) || *found.finding.rule == catalogue::LOCK_EXCLUDES_NOBODY)
+            .map(about),
+        open.find_map(init).map(|command| (command, "fence the first lock that init supports")),
         has_open.then(|| (format!("{audit} --scaffold"), "declare each lock, and choose its class")),
         problem.map(about),
         omitted.unread.then(|| (format!("{audit} --list-unread"), "list what was not read")),
@@ -65,9 +67,12 @@ pub(super) fn choose(
 }
 
 /// The command that generates the files which fence a lock.
-fn init(lock: &UndeclaredLock<'_>) -> Option<String> {
+fn init(Listed { lock, fenceable, controller, .. }: &Listed<'_>) -> Option<String> {
+    if !matches!(fenceable, Fenceable::Yes(_) | Fenceable::ByApiServer) || controller.is_some() {
+        return None;
+    }
     let workload = lock.detected.first().map(|found| &found.object);
-    if let Some(command) = lock.sites.first().and_then(|site| init_command(site, workload)) {
+    if let Some(command) = lock.sites.iter().find_map(|site| init_command(site, workload)) {
         return Some(command);
     }
     let found = lock.detected.first()?;
@@ -78,10 +83,11 @@ fn init(lock: &UndeclaredLock<'_>) -> Option<String> {
     let context = found.place.context.as_ref().map(|context| format!(" --context {}", shell_quoted(context)));
     is_supported.then(|| {
         format!(
-            "fencedlock init {} -n {}{}",
+            "fencedlock init {} -n {}{}{}",
             shell_quoted(&workload),
             shell_quoted(&found.object.namespace),
-            context.unwrap_or_default()
+            context.unwrap_or_default(),
+            if *fenceable == Fenceable::Yes(GuardedDatabase::MySql) { " --database-type MySQL" } else { "" }
         )
     })
 }

@@ -7,11 +7,11 @@ use fencedlock_catalog::findings::{
 };
 use serde_json::{Value, json};
 
-use crate::assess::verdicts::Assessment;
+use crate::assess::{survey::Survey, verdicts::Assessment};
 
 const SCHEMA: &str = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json";
 
-pub(crate) fn render(result: &Assessment) -> serde_json::Result<String> {
+pub(crate) fn render(result: &Assessment, survey: &Survey) -> serde_json::Result<String> {
     let log = json!({
         "$schema": SCHEMA,
         "version": "2.1.0",
@@ -22,7 +22,7 @@ pub(crate) fn render(result: &Assessment) -> serde_json::Result<String> {
                 "rules": catalogue::ALL.iter().map(|rule| descriptor(rule)).collect::<Vec<_>>(),
             }},
             "columnKind": "unicodeCodePoints",
-            "results": result.findings.iter().map(sarif_result).collect::<Vec<_>>(),
+            "results": result.findings.iter().map(|found| sarif_result(found, survey)).collect::<Vec<_>>(),
         }],
     });
     serde_json::to_string_pretty(&log)
@@ -45,7 +45,7 @@ fn descriptor(rule: &Rule) -> Value {
     })
 }
 
-fn sarif_result(found: &LocatedFinding) -> Value {
+fn sarif_result(found: &LocatedFinding, survey: &Survey) -> Value {
     let finding = &found.finding;
     let index = catalogue::ALL.iter().position(|rule| rule.id == finding.rule.id);
     let object = found.object.to_string();
@@ -68,8 +68,11 @@ fn sarif_result(found: &LocatedFinding) -> Value {
         "message": {"text": text},
         "locations": [location],
         // Keeps the finding's identity stable when line numbers change.
-        "partialFingerprints": {"fencedlock/v1": format!("{}/{object}/{}", finding.rule.id, finding.about)},
+        "partialFingerprints": {"fencedlock/v1": format!("{}/{object}/{}", finding.rule.id, survey.subject_of(found))},
     });
+    if let Some(site) = survey.site_of(found) {
+        result["partialFingerprints"]["fencedlock/lock/v1"] = json!(site.id);
+    }
     match &found.excused {
         None => {}
         Some(FindingExemption::Suppressed { reason, until }) => {

@@ -1,18 +1,23 @@
-//! Human-readable output: the tables of declared and undeclared locks, the findings, a summary and
-//! the next commands.
+//! Human-readable output: the certain faults, the tables of declared, undeclared and possible locks, the other
+//! findings, a summary and the next commands.
 
-use std::io::{self, Write};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+};
 
 use anstyle::{AnsiColor, Style};
-use fencedlock_catalog::findings::{Severity, object::LocatedFinding};
+use fencedlock_catalog::findings::{Severity, catalogue as rule, object::LocatedFinding};
 use fencedlock_core::{
     api::Verdict,
     util::text::{and_more, plural, printable},
 };
 
 use super::{
+    columns,
     counts::{FindingCounts, unexcused},
     next_commands::{self, Omitted},
+    possible,
     undeclared::{self, Listed},
     unread,
 };
@@ -30,7 +35,7 @@ pub struct TerminalStyle<'a> {
     pub width: Option<usize>,
     /// Whether to list all unread input, instead of one example of each kind.
     pub list_unread: bool,
-    /// Whether to list every site of an undeclared lock, and its finding.
+    /// Whether to list every undeclared lock with each of its sites, and every finding.
     pub verbose: bool,
     /// The command that repeats this audit, for the suggested commands.
     pub command: &'a str,
@@ -51,6 +56,56 @@ const fn style(severity: Severity) -> Style {
     colour.on_default().bold()
 }
 
+/// The number of lines that a report should fit. Errors and declared locks are never omitted for that.
+const MAX_LINES: usize = 60;
+/// The number of undeclared locks that are always shown.
+const MIN_ROWS: usize = 8;
+
+/// Whether a finding shows that a lock excludes nobody, or that a workload has none where it needs one.
+fn is_fault(found: &LocatedFinding) -> bool {
+    let rules = [
+        &rule::LOCK_EXCLUDES_NOBODY,
+        &rule::RUNS_MORE_THAN_ONCE,
+        &rule::LOCKS_DO_NOT_EXCLUDE,
+        &rule::SESSION_LOCK_BEHIND_POOLER,
+        &rule::SHARED_IDENTITY,
+        &rule::PER_RUN_LEASE_NAME,
+    ];
+    found.finding.severity > Severity::Info && rules.contains(&found.finding.rule)
+}
+
+/// The contents of a report.
+struct TextReport<'a> {
+    result: &'a Assessment,
+    coverages: &'a Coverages,
+    survey: &'a Survey,
+    terminal: TerminalStyle<'a>,
+    undeclared: Vec<Listed<'a>>,
+}
+
+/// How much of a report is shown.
+#[derive(Clone, Copy)]
+struct Extent {
+    /// The number of undeclared locks.
+    rows: usize,
+    /// Whether a rule's warnings and notes after the first are only counted.
+    counts_repeats: bool,
+}
+
+/// Counts the lines of a report, and fails at the first one too many.
+struct LineCounter(usize);
+
+impl Write for LineCounter {
+    fn write(&mut self, text: &[u8]) -> io::Result<usize> {
+        self.0 += memchr::memchr_iter(b'\n', text).count();
+        if self.0 > MAX_LINES { Err(io::ErrorKind::StorageFull.into()) } else { Ok(text.len()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Writes the report. Findings are streamed, because there can be many thousands.
 pub fn write(
     out: &mut impl Write,
@@ -60,48 +115,145 @@ pub fn write(
     terminal: &TerminalStyle<'_>,
 ) -> io::Result<()> {
     let undeclared = undeclared::list(result, coverages, survey);
-    let unread = survey.unread(result);
-    if !result.locks.is_empty() {
-        writeln!(out, "{}", verdicts(result, coverages, terminal.width))?;
+    let report = TextReport { result, coverages, survey, terminal: *terminal, undeclared };
+    if terminal.verbose || terminal.list_unread {
+        return report.write(out, Extent { rows: usize::MAX, counts_repeats: false });
     }
-    if !undeclared.is_empty() {
-        let gap = if result.locks.is_empty() { "" } else { "\n" };
-        let rows: Vec<_> =
-            undeclared.iter().flat_map(|lock| undeclared::rows(lock, terminal.verbose)).collect();
-        writeln!(out, "{gap}{}", table::render_within(&undeclared::HEADER, &rows, terminal.width))?;
-        advice(out, result, &undeclared, survey, *terminal)?;
-    } else if result.locks.is_empty() && unread.is_empty() && result.unread.is_empty() {
-        writeln!(out, "No lock was found.")?;
-    } else if result.locks.is_empty() {
-        writeln!(out, "Some input was not read (see below). The rest shows no lock.")?;
-    }
-    let is_listed = |found: &LocatedFinding| !terminal.verbose && is_undeclared(found.finding.rule);
-    for found in unexcused(result).filter(|found| !unread::is_summarized(found) && !is_listed(found)) {
-        finding(out, found, *terminal)?;
-        if let Some(at) = coverages.finding_checked_at(found) {
-            writeln!(out, "  checked at {at}")?;
+    let spare_lines = |counts_repeats| {
+        let mut counter = LineCounter(0);
+        report
+            .write(&mut counter, Extent { rows: MIN_ROWS, counts_repeats })
+            .ok()
+            .map(|()| MAX_LINES - counter.0)
+    };
+    let complete = spare_lines(false);
+    let rows = MIN_ROWS + complete.or_else(|| spare_lines(true)).unwrap_or_default();
+    report.write(out, Extent { rows, counts_repeats: complete.is_none() })
+}
+
+impl TextReport<'_> {
+    fn write(&self, out: &mut impl Write, extent: Extent) -> io::Result<()> {
+        let Self { result, coverages, survey, terminal, .. } = *self;
+        let unread = survey.unread(result);
+        let mut gap = "";
+        self.findings(out, unexcused(result).filter(|found| is_fault(found)), extent, &mut gap)?;
+        if !result.locks.is_empty() {
+            writeln!(
+                out,
+                "{}{}",
+                std::mem::replace(&mut gap, "\n"),
+                verdicts(result, coverages, terminal.width)
+            )?;
         }
+        self.undeclared_locks(out, extent, &mut gap)?;
+        if !survey.possible.is_empty() {
+            writeln!(
+                out,
+                "{}{}",
+                std::mem::replace(&mut gap, "\n"),
+                possible::render(&survey.possible, terminal.width)
+            )?;
+        }
+        if gap.is_empty() && (!unread.is_empty() || !result.unread.is_empty()) {
+            writeln!(out, "Some input was not read (see below). The rest shows no lock.")?;
+            gap = "\n";
+        } else if gap.is_empty() && result.findings.is_empty() {
+            writeln!(out, "No lock was found.")?;
+            gap = "\n";
+        }
+        let is_listed = |found: &LocatedFinding| {
+            !terminal.verbose
+                && (is_undeclared(found.finding.rule)
+                    || undeclared::is_about_default_timings(found, coverages))
+        };
+        let others = unexcused(result)
+            .filter(|found| !is_fault(found) && !unread::is_summarized(found) && !is_listed(found));
+        self.findings(out, others, extent, &mut gap)?;
+        for note in &result.unread {
+            let head = terminal.paint(style(Severity::Warning), "note:");
+            writeln!(out, "\n{head} {}", printable(note))?;
+        }
+        let input = unread::summary(survey, &unread, terminal.list_unread);
+        writeln!(out, "{gap}{input}{}", summary(result, self.undeclared.len(), survey.possible.len()))?;
+        let omitted = Omitted {
+            sites: !terminal.verbose,
+            unread: !terminal.list_unread && unread::is_abridged(&unread),
+        };
+        let commands = next_commands::choose(result, &self.undeclared, terminal.command, omitted);
+        if !commands.is_empty() {
+            writeln!(out, "\nNext:")?;
+        }
+        commands
+            .iter()
+            .try_for_each(|(command, purpose)| writeln!(out, "  {}  # {purpose}", printable(command)))
     }
-    for note in &result.unread {
-        let head = terminal.paint(style(Severity::Warning), "note:");
-        writeln!(out, "\n{head} {}", printable(note))?;
+
+    /// Writes findings. `gap` precedes each part of the report, and is empty before the first.
+    fn findings<'f>(
+        &self,
+        out: &mut impl Write,
+        findings: impl Iterator<Item = &'f LocatedFinding>,
+        extent: Extent,
+        gap: &mut &str,
+    ) -> io::Result<()> {
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        for found in findings {
+            if extent.counts_repeats && found.finding.severity < Severity::Error {
+                let count = counts.entry(found.finding.rule.id).or_default();
+                *count += 1;
+                if *count > 1 {
+                    continue;
+                }
+            }
+            write!(out, "{}", std::mem::replace(gap, "\n"))?;
+            finding(out, found, self.terminal)?;
+            if let Some(at) = self.coverages.finding_checked_at(found) {
+                writeln!(out, "  checked at {at}")?;
+            }
+        }
+        let repeats: Vec<_> = counts
+            .iter()
+            .filter(|(_, count)| **count > 1)
+            .map(|(id, count)| format!("{} more of {id}", count - 1))
+            .collect();
+        if repeats.is_empty() { Ok(()) } else { writeln!(out, "\n--verbose lists {}", repeats.join(", ")) }
     }
-    let input = unread::summary(survey, &unread, terminal.list_unread);
-    writeln!(out, "\n{input}{}", summary(result, undeclared.len()))?;
-    let omitted =
-        Omitted { sites: !terminal.verbose, unread: !terminal.list_unread && unread::is_abridged(&unread) };
-    let commands = next_commands::choose(result, &undeclared, terminal.command, omitted);
-    if !commands.is_empty() {
-        writeln!(out, "\nNext:")?;
+
+    fn undeclared_locks(&self, out: &mut impl Write, extent: Extent, gap: &mut &str) -> io::Result<()> {
+        let Self { result, coverages, survey, terminal, .. } = *self;
+        let has_several = self.undeclared.iter().filter(|listed| listed.controller.is_some()).count() > 1;
+        let (foreign, own): (Vec<_>, Vec<_>) = self
+            .undeclared
+            .iter()
+            .partition(|listed| listed.controller.is_some() && has_several && !terminal.verbose);
+        let timings = unexcused(result)
+            .filter(|found| !terminal.verbose && undeclared::is_about_default_timings(found, coverages));
+        let mut lines = Vec::new();
+        if !own.is_empty() {
+            let rows: Vec<_> = own
+                .iter()
+                .take(extent.rows)
+                .flat_map(|lock| undeclared::rows(lock, terminal.verbose))
+                .collect();
+            lines.push(columns::render(&undeclared::COLUMNS, &rows, terminal.width).0);
+        }
+        if own.len() > extent.rows {
+            lines.push(format!("--verbose lists {} more", own.len() - extent.rows));
+        }
+        lines.extend(undeclared::controllers(&foreign, timings.count()));
+        if lines.is_empty() {
+            return Ok(());
+        }
+        writeln!(out, "{}{}", std::mem::replace(gap, "\n"), lines.join("\n"))?;
+        advice(out, result, &own, survey, terminal)
     }
-    commands.iter().try_for_each(|(command, purpose)| writeln!(out, "  {}  # {purpose}", printable(command)))
 }
 
 /// Writes one line for the findings of each rule about undeclared locks, and then the advice for all of them.
 fn advice(
     out: &mut impl Write,
     result: &Assessment,
-    locks: &[Listed<'_>],
+    locks: &[&Listed<'_>],
     survey: &Survey,
     terminal: TerminalStyle<'_>,
 ) -> io::Result<()> {
@@ -164,7 +316,7 @@ fn finding(out: &mut impl Write, found: &LocatedFinding, terminal: TerminalStyle
     } else {
         format!("  at {}:{}\n", printable(&found.place.file), found.place.line)
     };
-    writeln!(out, "\n{head}{object}\n{place}{}", wrap(&printable(&found.finding.message), terminal.width))
+    writeln!(out, "{head}{object}\n{place}{}", wrap(&printable(&found.finding.message), terminal.width))
 }
 
 /// Indents a message and wraps it at spaces.
@@ -187,7 +339,7 @@ fn wrap(message: &str, width: Option<usize>) -> String {
     text
 }
 
-fn summary(result: &Assessment, undeclared: usize) -> String {
+fn summary(result: &Assessment, undeclared: usize, possible: usize) -> String {
     let counts = FindingCounts::new(result);
     let locks = plural(result.locks.len() + undeclared, "lock");
     let mut parts = vec![
@@ -195,6 +347,9 @@ fn summary(result: &Assessment, undeclared: usize) -> String {
         plural(counts.errors, "error"),
         plural(counts.warnings, "warning"),
     ];
+    if possible > 0 {
+        parts.insert(1, plural(possible, "possible lock"));
+    }
     if counts.infos > 0 {
         parts.push(format!("{} informational", counts.infos));
     }

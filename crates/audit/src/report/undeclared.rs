@@ -1,34 +1,49 @@
 //! The list of the locks that no FencedLock declares, and the advice for them.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    time::Duration,
+};
 
 use fencedlock_catalog::{
-    findings::object::{FindingExemption, SourceLocation},
+    findings::{
+        Severity, catalogue as rule,
+        object::{FindingExemption, LocatedFinding, SourceLocation},
+    },
     systems::Risk,
 };
 use fencedlock_core::{
     api::TokenKind,
-    util::text::{and_more, plural, shorten},
+    util::text::{and_more, plural},
 };
 
+use super::columns::{Shorten, with_others};
 use crate::{
     assess::{coverage::Coverages, survey::Survey, verdicts::Assessment},
-    inventory::{LockMechanism, UndeclaredLock, is_undeclared},
+    inventory::{UndeclaredLock, is_undeclared},
+    source::Fenceable,
 };
 
-pub(super) const HEADER: [&str; 5] = ["UNDECLARED LOCK", "TYPE", "RISK", "USED BY", "AT"];
-
-/// The maximum length of a lock's name. The finding has all of it.
-const MAX_NAME_LEN: usize = 60;
+pub(super) const COLUMNS: [(&str, Shorten); 6] = [
+    ("UNDECLARED LOCK", Shorten::Middle(18)),
+    ("TYPE", Shorten::Middle(9)),
+    ("RISK", Shorten::Never),
+    ("FENCEABLE", Shorten::Never),
+    ("USED BY", Shorten::Middle(10)),
+    ("AT", Shorten::Start(20)),
+];
 
 /// An undeclared lock in the report.
 pub(super) struct Listed<'a> {
     pub(super) lock: UndeclaredLock<'a>,
     /// The reason why none of its findings counts.
     pub(super) excuse: Option<&'static str>,
+    pub(super) fenceable: Fenceable,
+    /// The name of the other project whose controller takes it.
+    pub(super) controller: Option<&'a str>,
 }
 
-/// The undeclared locks by danger, with the suppressed ones and those in the baseline last.
+/// The undeclared locks in their order, with the suppressed ones and those in the baseline last.
 pub(super) fn list<'a>(result: &'a Assessment, coverages: &Coverages, survey: &'a Survey) -> Vec<Listed<'a>> {
     let mut excuses: HashMap<_, Option<&str>> = HashMap::new();
     for found in result.findings.iter().filter(|found| is_undeclared(found.finding.rule)) {
@@ -45,7 +60,8 @@ pub(super) fn list<'a>(result: &'a Assessment, coverages: &Coverages, survey: &'
         let sites = lock.sites.iter().map(|site| (&site.place, None));
         let keys = sites.chain(lock.detected.iter().map(|found| (&found.place, Some(&found.object))));
         let excuse = keys.map(|key| excuses.get(&key).copied().unwrap_or(Some("rule off"))).min().flatten();
-        Listed { lock, excuse }
+        let traits = &coverages.traits;
+        Listed { excuse, fenceable: lock.fenceable(traits), controller: lock.controller(traits), lock }
     };
     let mut locks: Vec<_> = UndeclaredLock::all(&result.unclassified, &survey.sites, &coverages.transitions)
         .into_iter()
@@ -84,8 +100,17 @@ pub(super) const fn describe(risk: Risk) -> (&'static str, &'static str) {
     }
 }
 
+/// A duration in its largest whole unit.
+fn short(duration: Duration) -> String {
+    let milliseconds = duration.as_millis().max(1);
+    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)];
+    let (unit, size) =
+        units.into_iter().find(|(_, size)| milliseconds.is_multiple_of(*size)).unwrap_or(("ms", 1));
+    format!("{}{unit}", milliseconds / size)
+}
+
 /// One row for a lock and, with `verbose`, one for each of its other sites and workloads.
-pub(super) fn rows(Listed { lock, excuse }: &Listed<'_>, verbose: bool) -> Vec<Vec<String>> {
+pub(super) fn rows(Listed { lock, excuse, fenceable, .. }: &Listed<'_>, verbose: bool) -> Vec<Vec<String>> {
     let at = |place: &SourceLocation| {
         if place.line == 0 { String::new() } else { format!("{}:{}", place.file, place.line) }
     };
@@ -93,55 +118,87 @@ pub(super) fn rows(Listed { lock, excuse }: &Listed<'_>, verbose: bool) -> Vec<V
         lock.sites.iter().map(|site| (site.function.clone().unwrap_or_default(), at(&site.place))).collect();
     uses.extend(lock.detected.iter().map(|found| (found.object.to_string(), at(&found.place))));
     uses.dedup();
-    let name = lock.name().unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
+    let in_source =
+        lock.sites.first().filter(|_| lock.detected.is_empty()).map(|site| site.title().to_owned());
+    let name = in_source.or_else(|| lock.name());
+    let name = name.unwrap_or_else(|| if lock.store().is_some() { "?" } else { "-" }.to_owned());
+    let risk = match lock.expiry() {
+        _ if lock.has_fault() => "excludes nobody".to_owned(),
+        Some(expiry) => format!("expires {}", short(expiry)),
+        None => describe(lock.risk()).0.to_owned(),
+    };
     let notes =
         lock.transitions.map(|count| plural(usize::try_from(count).unwrap_or(usize::MAX), "handover"));
-    let risk: Vec<_> =
-        [Some(describe(lock.risk()).0), notes.as_deref(), *excuse].into_iter().flatten().collect();
-    let mut head = [shorten(&name, MAX_NAME_LEN), lock.kind(), risk.join(", ")];
+    let risk: Vec<_> = [Some(&*risk), excuse.or(notes.as_deref())].into_iter().flatten().collect();
+    let answer: Vec<_> = [fenceable.answer()].into_iter().chain(fenceable.detail()).collect();
+    let kind = if lock.store().is_some() { lock.kind() } else { "singleton".to_owned() };
+    let mut head = [name, kind, risk.join(", "), answer.join(": ")];
     if !verbose {
         let workload = lock.detected.first().map(|found| found.object.to_string());
-        let more = and_more(uses.len() - 1);
-        uses.truncate(1);
-        uses[0] = (workload.unwrap_or_else(|| uses[0].0.clone()), format!("{}{more}", uses[0].1));
+        let at = with_others(&uses[0].1, uses.len() - 1);
+        uses = vec![(workload.unwrap_or_else(|| uses[0].0.clone()), at)];
     }
     uses.into_iter()
         .map(|(user, at)| std::mem::take(&mut head).into_iter().chain([user, at]).collect())
         .collect()
 }
 
+/// Whether a finding is about the default timings of another project's controller.
+pub(super) fn is_about_default_timings(found: &LocatedFinding, coverages: &Coverages) -> bool {
+    *found.finding.rule == rule::LEASE_TIMING_WITHOUT_MARGIN
+        && found.finding.severity == Severity::Info
+        && coverages.traits.controllers.contains_key(&found.object)
+}
+
+/// The line for the `locks` of other projects' controllers, and for the number of those with tight default timings.
+pub(super) fn controllers(locks: &[&Listed<'_>], default_timings: usize) -> Option<String> {
+    const MAX_LISTED: usize = 3;
+    let names = Vec::from_iter(locks.iter().filter_map(|listed| listed.controller).collect::<BTreeSet<_>>());
+    let listed = &names[..names.len().min(MAX_LISTED)];
+    let timings = format!("{default_timings} with default timings that leave no margin");
+    let parts: Vec<_> = [
+        (!locks.is_empty()).then(|| {
+            format!(
+                "{} of {}{}",
+                plural(locks.len(), "election"),
+                listed.join(", "),
+                and_more(names.len() - listed.len())
+            )
+        }),
+        (default_timings > 0).then_some(timings),
+    ]
+    .into_iter()
+    .flatten()
+    .collect();
+    (!parts.is_empty()).then(|| format!("Other projects' controllers: {}", parts.join("; ")))
+}
+
 /// The explanation of each risk and each way to fence that the open locks need, once each.
-pub(super) fn advice(locks: &[Listed<'_>], survey: &Survey) -> Vec<String> {
-    let open: Vec<_> =
-        locks.iter().filter(|listed| listed.excuse.is_none()).map(|listed| &listed.lock).collect();
-    let risks: BTreeSet<_> = open.iter().map(|lock| lock.risk()).collect();
+pub(super) fn advice(locks: &[&Listed<'_>], survey: &Survey) -> Vec<String> {
+    let open: Vec<_> = locks.iter().filter(|listed| listed.excuse.is_none()).collect();
+    let risks: BTreeSet<_> = open.iter().map(|listed| listed.lock.risk()).collect();
     let mut lines: Vec<_> =
         risks.into_iter().map(describe).map(|(word, why)| format!("{word}: {why}")).collect();
-    let mut fixes: BTreeMap<String, (usize, BTreeSet<String>)> = BTreeMap::new();
-    for (rank, lock) in open.iter().enumerate().filter(|(_, lock)| lock.risk() != Risk::Transaction) {
-        let token =
-            lock.sites.first().map(|site| site.api.token).or_else(|| match lock.detected.first()?.form {
-                LockMechanism::Elsewhere { token, .. } => Some(token),
-                _ => None,
-            });
-        let (fix, kind) = match lock.store() {
-            Some(store) => {
-                (survey.stores.how_to_fence(store, token.unwrap_or(TokenKind::None), lock.risk()), store)
-            }
-            None => {
-                ("run the command under a Lease (fencedlock init generates the files)".to_owned(), "one pod")
-            }
+    let mut fixes: BTreeMap<String, usize> = BTreeMap::new();
+    for (rank, Listed { lock, fenceable, .. }) in open.iter().map(|listed| **listed).enumerate() {
+        let fix = match fenceable {
+            Fenceable::NotNeeded => continue,
+            Fenceable::Yes(_) if lock.store().is_none() => "run the command under a Lease".to_owned(),
+            Fenceable::Unknown if lock.store().is_none() => {
+ "run the command under a Lease, and guard each store that it writes to: the input shows no database".to_owned()
+}
+            _ => fenceable.advice(lock.sites.first().map_or(TokenKind::None, |site| site.api.token)),
         };
-        fixes.entry(fix).or_insert_with(|| (rank, BTreeSet::new())).1.insert(kind.to_owned());
+        let answer = fenceable.answer();
+        fixes.entry(format!("To fence ({answer}), {fix}")).or_insert(rank);
     }
-    let has_fixes = !fixes.is_empty();
     let mut fixes: Vec<_> = fixes.into_iter().collect();
-    fixes.sort_by_key(|(_, (rank, _))| *rank);
-    lines.extend(fixes.into_iter().map(|(fix, (_, kinds))| {
-        format!("To fence a critical lock ({}), {fix}", Vec::from_iter(kinds).join(", "))
-    }));
-    lines.extend(survey.stores.external_advice().filter(|_| has_fixes).map(str::to_owned));
-    let helpers = open.iter().flat_map(|lock| &lock.sites).filter_map(|site| {
+    fixes.sort_by_key(|(_, rank)| *rank);
+    let sites = || open.iter().flat_map(|listed| &listed.lock.sites);
+    let clients = sites().fold(survey.clients.all(), |all, site| all.and(site.clients));
+    let external = clients.external_advice().filter(|_| !fixes.is_empty());
+    lines.extend(fixes.into_iter().map(|(fix, _)| fix).chain(external.map(str::to_owned)));
+    let helpers = sites().filter_map(|site| {
         Some(format!("{{call: {}, lock: {}}}", site.helper_without_callers.as_ref()?, site.api.store))
     });
     let helpers = Vec::from_iter(helpers.collect::<BTreeSet<_>>());

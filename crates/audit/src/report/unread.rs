@@ -22,7 +22,7 @@ pub(super) fn is_abridged(unread: &[Unread]) -> bool {
 pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> String {
     let mut text = String::new();
     if survey.has_directories {
-        let ReadCounts { manifest_files, charts, kustomizations, source_files } = survey.read;
+        let ReadCounts { manifest_files, charts, kustomizations, source_files, skipped_tests } = survey.read;
         let others = [
             (charts, UnreadKind::Chart),
             (kustomizations, UnreadKind::Kustomization),
@@ -32,7 +32,9 @@ pub(super) fn summary(survey: &Survey, unread: &[Unread], list_all: bool) -> Str
             others.into_iter().filter(|(number, _)| *number > 0).map(|(number, kind)| count(number, kind));
         let parts: Vec<_> = [plural(manifest_files, "manifest file")].into_iter().chain(others).collect();
         // Writing to a String cannot fail.
-        let _ = writeln!(text, "Read: {}", parts.join(", "));
+        let tests =
+            (skipped_tests > 0).then(|| format!(". Skipped as tests: {}", plural(skipped_tests, "file")));
+        let _ = writeln!(text, "Read: {}{}", parts.join(", "), tests.unwrap_or_default());
     }
     if unread.is_empty() {
         return text;
@@ -75,6 +77,7 @@ fn count(number: usize, kind: UnreadKind) -> String {
         UnreadKind::SourceFile => "source file",
         UnreadKind::Reference => "reference",
         UnreadKind::Directory => "folder",
+        UnreadKind::TestFile => "test file",
     };
     plural(number, noun)
 }

@@ -9,7 +9,10 @@ use k8s_openapi::jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::{error::ScanError, render::ChartSettings};
-use crate::{assess::verdicts::Assessment, source::Wrapper};
+use crate::{
+    assess::verdicts::Assessment,
+    source::{Patterns, Wrapper},
+};
 
 /// The default configuration file.
 pub(crate) const DEFAULT_FILE: &str = ".fencedlock.yaml";
@@ -34,7 +37,10 @@ pub struct AuditConfig {
     #[serde(default)]
     pub charts: Vec<ChartSettings>,
     #[serde(default)]
-    pub wrappers: Vec<Wrapper>,
+    wrappers: Vec<Wrapper>,
+    /// The possible locks that are none.
+    #[serde(default)]
+    not_locks: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -107,6 +113,11 @@ impl AuditConfig {
             .enumerate()
             .filter_map(|(index, entry)| Some(format!("wrappers[{index}].{}", entry.problem()?)));
         unknown.into_iter().chain(namespace(&self.namespace)).chain(charts).chain(wrappers).next()
+    }
+
+    /// The patterns for the repository's source code.
+    pub fn patterns(&self) -> Patterns {
+        Patterns::new(&self.wrappers).dismissing(&self.not_locks)
     }
 
     pub fn severities(&self) -> BTreeMap<String, Option<Severity>> {

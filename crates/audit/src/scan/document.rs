@@ -22,7 +22,7 @@ use crate::{
     inventory::Release,
     manifests,
     manifests::{Chunk, ChunkContent, ParseProblem, Parsed},
-    source::{FileScan, SiteDeclaration, StoreClients},
+    source::{DependencyFile, FileScan, SiteDeclaration, files},
 };
 
 /// A directory that Flux or Argo CD deploys to a namespace.
@@ -61,8 +61,9 @@ pub(crate) struct Extracted {
     pub(super) has_objects: bool,
     /// The calls in a source file.
     pub scan: Option<FileScan>,
-    /// The stores in a list of dependencies.
-    pub(super) stores: StoreClients,
+    pub(super) dependencies: Option<DependencyFile>,
+    /// Whether the file is source code in a folder of tests.
+    pub(super) is_in_test_directory: bool,
     /// The directory of a chart to render.
     pub chart: Option<PathBuf>,
     /// A kustomization file to build.
@@ -90,6 +91,10 @@ impl Extracted {
             }
             ChunkContent::Chart(directory) => extracted.chart = Some(directory.clone()),
             ChunkContent::Kustomization(file) => extracted.kustomization = Some(file.clone()),
+            ChunkContent::SkippedFile(path) => {
+                extracted.is_in_test_directory =
+                    files::is_in_test_directory(path) && !files::is_vendored(path);
+            }
             ChunkContent::OtherFile(_) => {}
         }
         extracted
@@ -111,7 +116,7 @@ impl Extracted {
         self.add_deployment(value, place);
         let item = read::extract(value, place, namespace);
         if let Some(AuditItem::Lock(lock)) = &item {
-            self.site_declarations.extend(SiteDeclaration::read(&lock.id, value));
+            self.site_declarations.extend(SiteDeclaration::read(&lock.id, place, value));
         }
         if let Some(item) = item {
             self.items.push(item);

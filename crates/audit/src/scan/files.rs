@@ -26,7 +26,7 @@ use crate::{
     manifests,
     manifests::{Chunk, ChunkContent, Exclude, KUSTOMIZATION_FILES, Selection, chunk::FileOrigin},
     source,
-    source::{FileScan, Patterns, SiteDeclaration},
+    source::{DependencyFile, FileScan, Patterns, SiteDeclaration},
 };
 
 /// The settings for reading files.
@@ -52,6 +52,7 @@ struct Gathered {
     files: Vec<WrittenFile>,
     manifest_files: HashSet<Arc<str>>,
     scans: Vec<FileScan>,
+    dependencies: Vec<DependencyFile>,
     site_declarations: Vec<SiteDeclaration>,
     discovered: Discovered,
     survey: Survey,
@@ -72,6 +73,12 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     let process = |chunk: Chunk| {
         let extracted = match &chunk.content {
             ChunkContent::OtherFile(path) => other_files::read(&chunk, path, options.patterns),
+            ChunkContent::Document(text) if other_files::is_own_dependency_file(Path::new(&*chunk.file)) => {
+                Extracted {
+                    dependencies: DependencyFile::read(&chunk.file, text, chunk.line),
+                    ..Extracted::from_chunk(&chunk, &namespace)
+                }
+            }
             _ => Extracted::from_chunk(&chunk, &namespace),
         };
         (chunk.file, chunk.origin, extracted)
@@ -80,7 +87,15 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     manifests::read(paths, selection, process, |(name, origin, extracted)| {
         gathered.add(name, origin, extracted);
     })?;
-    let Gathered { files, manifest_files, scans, mut site_declarations, discovered, mut survey } = gathered;
+    let Gathered {
+        files,
+        manifest_files,
+        scans,
+        dependencies,
+        mut site_declarations,
+        discovered,
+        mut survey,
+    } = gathered;
     let directories: Vec<_> = paths.iter().map(Path::new).filter(|path| path.is_dir()).collect();
     let mut rendered = render::all(&discovered, &directories, options.exclude, &namespace, &options.render)?;
     for environment in &mut rendered {
@@ -94,21 +109,22 @@ pub fn read(paths: &[String], options: &ReadOptions<'_>) -> Result<(Project, Sur
     survey.has_directories = !directories.is_empty();
     survey.read.manifest_files = manifest_files.len();
     survey.read.source_files = scans.len();
-    let locks = source::resolve(&scans);
-    drop(scans);
-    (survey.sites, survey.internals, survey.stores) =
-        (locks.sites, locks.internals, survey.stores.and(locks.stores));
-    for site in &mut survey.sites {
-        let declaration = site_declarations.iter().find(|declaration| declaration.declares(site));
-        site.declared_by = declaration.map(|declaration| declaration.lock.clone());
+    if let Some(patterns) = options.patterns {
+        let locks = source::resolve(&scans, &dependencies, patterns);
+        (survey.sites, survey.internals, survey.possible, survey.clients) =
+            (locks.sites, locks.internals, locks.possible, locks.clients);
     }
+    drop(scans);
+    survey.ambiguous_entries = SiteDeclaration::apply(&site_declarations, &mut survey.sites);
     Ok((assemble(files, rendered), survey))
 }
 
 impl Gathered {
     fn add(&mut self, name: Arc<str>, origin: FileOrigin, extracted: Extracted) {
         self.scans.extend(extracted.scan);
-        self.survey.stores = self.survey.stores.and(extracted.stores);
+        self.dependencies.extend(extracted.dependencies);
+        let is_test = extracted.skipped.iter().any(|unread| unread.kind == UnreadKind::TestFile);
+        self.survey.read.skipped_tests += usize::from(is_test || extracted.is_in_test_directory);
         self.site_declarations.extend(extracted.site_declarations);
         self.discovered.charts.extend(extracted.chart);
         self.discovered.kustomizations.extend(extracted.kustomization);

@@ -10,7 +10,7 @@ use crate::{
     assess::survey::UnreadKind,
     manifests::{Chunk, chunk::FileOrigin, limits},
     source,
-    source::{Patterns, SourceKind, StoreClients},
+    source::{DependencyFile, FileScan, Patterns, SourceKind, files},
 };
 
 /// The maximum size of a source file. Only that much of a template is inspected.
@@ -62,7 +62,12 @@ fn is_subchart(path: &Path) -> bool {
 pub(super) fn is_template_or_source(path: &Path, origin: FileOrigin) -> bool {
     is_template(path, origin)
         || source::classify(path).is_some()
-        || !origin.is_explicit && source::is_dependency_file(path)
+        || !origin.is_explicit && is_own_dependency_file(path)
+}
+
+/// Whether a file lists the dependencies of the project itself.
+pub(super) fn is_own_dependency_file(path: &Path) -> bool {
+    source::is_dependency_file(path) && !files::is_vendored(path)
 }
 
 /// Whether Terraform code installs a chart or creates Kubernetes objects.
@@ -73,7 +78,6 @@ fn has_terraform_workload(text: &[u8]) -> bool {
 
 /// Reads a file that one of the functions above selected.
 pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> Extracted {
-    let kind = source::kind_of(path);
     let mut extracted = Extracted::default();
     if is_archive(path) {
         if !is_subchart(path) {
@@ -83,45 +87,53 @@ pub(crate) fn read(chunk: &Chunk, path: &Path, patterns: Option<&Patterns>) -> E
         return extracted;
     }
     let mut text = Vec::new();
-    let mut load = || {
-        let file = File::open(path)?;
+    let loaded = File::open(path).and_then(|file| {
         text.reserve(usize::try_from(file.metadata()?.len().min(MAX_BYTES)).unwrap_or_default() + 1);
-        file.take(MAX_BYTES + 1).read_to_end(&mut text).map(|size| size as u64)
-    };
-    match kind.zip(patterns) {
-        Some((SourceKind::Supported(language), patterns)) => match load() {
-            Ok(..=MAX_BYTES) => {
-                let text = source::decode(text);
-                if source::is_minified(language, &text) {
-                    let reason = "it is minified: audit the source code that it was built from";
-                    extracted.skip(chunk, UnreadKind::SourceFile, reason.to_owned());
-                } else {
-                    extracted.scan = Some(source::scan(patterns, language, &chunk.file, text));
-                }
-            }
-            Ok(_) => {
-                extracted.skip(chunk, UnreadKind::SourceFile, limits::too_large("source file", MAX_BYTES));
-            }
-            Err(error) => extracted.skip(chunk, UnreadKind::SourceFile, error.to_string()),
-        },
-        Some((SourceKind::Unsupported(language), _)) => {
-            extracted.skip(
-                chunk,
-                UnreadKind::SourceFile,
-                format!("the audit has no patterns for {language}"),
-            );
+        file.take(MAX_BYTES + 1).read_to_end(&mut text)
+    });
+    let is_template = is_template(path, chunk.origin);
+    if let Err(error) = loaded {
+        let kind = if is_template { UnreadKind::Template } else { UnreadKind::SourceFile };
+        extracted.skip(chunk, kind, error.to_string());
+    } else if is_template {
+        if has_terraform_workload(&text) {
+            extracted.report(chunk.file.clone(), 1, unrendered::terraform());
+        } else if looks_like_a_manifest(&text) {
+            extracted.report(chunk.file.clone(), 1, unrendered::template());
         }
-        None => match load() {
-            Ok(_) if source::is_dependency_file(path) => extracted.stores = StoreClients::named_in(&text),
-            Ok(_) if has_terraform_workload(&text) => {
-                extracted.report(chunk.file.clone(), 1, unrendered::terraform());
-            }
-            Ok(_) if looks_like_a_manifest(&text) => {
-                extracted.report(chunk.file.clone(), 1, unrendered::template());
-            }
-            Ok(_) => {}
-            Err(error) => extracted.skip(chunk, UnreadKind::Template, error.to_string()),
-        },
+    } else if let Some(dependencies) = DependencyFile::read(&chunk.file, &text, 1) {
+        extracted.dependencies = Some(dependencies);
+    } else if let Some((kind, patterns)) = files::kind_of_text(path, &text).zip(patterns) {
+        match search(chunk, path, kind, text, patterns) {
+            Ok(scan) => extracted.scan = Some(scan),
+            Err((kind, reason)) => extracted.skip(chunk, kind, reason),
+        }
     }
     extracted
+}
+
+/// Searches a source file, or returns the reason why it is not read.
+fn search(
+    chunk: &Chunk,
+    path: &Path,
+    kind: SourceKind,
+    text: Vec<u8>,
+    patterns: &Patterns,
+) -> Result<FileScan, (UnreadKind, String)> {
+    let unread = |reason: String| Err((UnreadKind::SourceFile, reason));
+    let language = match kind {
+        SourceKind::Supported(language) => language,
+        SourceKind::Unsupported(name) => return unread(format!("the audit has no patterns for {name}")),
+    };
+    if text.len() as u64 > MAX_BYTES {
+        return unread(limits::too_large("source file", MAX_BYTES));
+    }
+    let text = source::decode(text);
+    if source::is_minified(language, &text) {
+        unread("it is minified: audit the source code that it was built from".to_owned())
+    } else if !chunk.origin.is_explicit && files::is_test(path, language, &text) {
+        Err((UnreadKind::TestFile, "it is a test: to search it, pass its path".to_owned()))
+    } else {
+        Ok(source::scan(patterns, language, &chunk.file, text))
+    }
 }

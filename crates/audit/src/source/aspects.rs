@@ -6,8 +6,8 @@ use fencedlock_catalog::systems::Language;
 
 use super::{
     codebase::{Codebase, FileId},
-    declarations::MAX_FILES,
     lexer::SourceText,
+    lookup::MAX_FILES,
     syntax::{LazyRegex, compile, lossy},
 };
 

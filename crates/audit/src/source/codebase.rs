@@ -29,6 +29,12 @@ pub(super) struct Definition {
 /// Search results by language family and word.
 pub(super) type SearchCache<T> = RefCell<HashMap<(Language, String), Rc<[T]>>>;
 
+/// Search results by file and word.
+pub(super) type FileCache<T> = RefCell<HashMap<(FileId, String), T>>;
+
+/// The size from which a file's index of words is faster than a search of its text.
+const LARGE_FILE: usize = 128 << 10;
+
 /// Files are lexed when they are first needed, and most never are.
 pub(super) struct Codebase<'a> {
     pub(super) files: &'a [FileScan],
@@ -36,6 +42,9 @@ pub(super) struct Codebase<'a> {
     mentions: SearchCache<FileId>,
     definitions: SearchCache<Definition>,
     pub(super) shared_declarations: SearchCache<String>,
+    file_mentions: FileCache<bool>,
+    file_definitions: FileCache<Rc<[Definition]>>,
+    pub(super) declared_types: FileCache<String>,
 }
 
 impl<'a> Codebase<'a> {
@@ -46,6 +55,9 @@ impl<'a> Codebase<'a> {
             mentions: SearchCache::default(),
             definitions: SearchCache::default(),
             shared_declarations: SearchCache::default(),
+            file_mentions: FileCache::default(),
+            file_definitions: FileCache::default(),
+            declared_types: FileCache::default(),
         }
     }
 
@@ -74,7 +86,7 @@ impl<'a> Codebase<'a> {
 
     /// Whether a file has a whole word anywhere, such as in the path of an import.
     pub(super) fn mentions(&self, file: FileId, word: &str) -> bool {
-        has_word(&self.files[file].text, &Finder::new(word))
+        remembered(&self.file_mentions, file, word, || has_word(&self.files[file].text, &Finder::new(word)))
     }
 
     pub(super) fn cached<T>(
@@ -99,7 +111,11 @@ impl<'a> Codebase<'a> {
             let (family, finder) = (self.files[from].language.family(), Finder::new(word));
             let has_it = |file: &FileId| {
                 let FileScan { language, text, .. } = &self.files[*file];
-                (family.is_queries() || language.family() == family) && has_word(text, &finder)
+                (family.is_queries() || language.family() == family)
+                    && match self.texts[*file].get().filter(|_| text.len() > LARGE_FILE) {
+                        Some(lexed) => lexed.occurrences(word.as_bytes()).next().is_some(),
+                        None => has_word(text, &finder),
+                    }
             };
             (0..self.files.len()).filter(has_it).collect()
         })
@@ -109,11 +125,15 @@ impl<'a> Codebase<'a> {
     pub(super) fn definitions(&self, from: FileId, name: &str) -> Rc<[Definition]> {
         self.cached(&self.definitions, from, name, || {
             let files = self.files_with(from, name);
-            files.iter().flat_map(|file| self.definitions_in(*file, name)).collect()
+            files.iter().flat_map(|file| self.search_definitions(*file, name)).collect()
         })
     }
 
-    pub(super) fn definitions_in(&self, file: FileId, name: &str) -> Vec<Definition> {
+    pub(super) fn definitions_in(&self, file: FileId, name: &str) -> Rc<[Definition]> {
+        remembered(&self.file_definitions, file, name, || self.search_definitions(file, name).into())
+    }
+
+    fn search_definitions(&self, file: FileId, name: &str) -> Vec<Definition> {
         let text = self.text(file);
         let defines = |at: &usize| {
             text.defined_function(text.line_start(*at)..text.line_end(*at))
@@ -126,10 +146,26 @@ impl<'a> Codebase<'a> {
         };
         let has_body = |definition: &Definition| {
             let body = text.bare[definition.function.body.clone()].trim_ascii();
-            body.iter().any(|byte| b"\n{=".contains(byte))
+            text.language == Language::Ruby || body.iter().any(|byte| b"\n{=".contains(byte))
         };
         text.occurrences(name.as_bytes()).filter(defines).map(definition).filter(has_body).collect()
     }
+}
+
+/// Runs a search only once for each file and word.
+pub(super) fn remembered<T: Clone>(
+    cache: &FileCache<T>,
+    file: FileId,
+    word: &str,
+    search: impl FnOnce() -> T,
+) -> T {
+    let key = (file, word.to_owned());
+    let known = cache.borrow().get(&key).cloned();
+    known.unwrap_or_else(|| {
+        let found = search();
+        cache.borrow_mut().insert(key, found.clone());
+        found
+    })
 }
 
 fn has_word(text: &[u8], finder: &Finder<'_>) -> bool {

@@ -1,18 +1,13 @@
-//! Finds what a name was declared as: its type, its constructor or its value.
+//! Finds what a name was declared as in its own file: its type, its constructor or its value.
 
 use std::{ops::Range, sync::LazyLock};
 
 use fencedlock_catalog::systems::Language;
 
 use super::{
-    codebase::{Codebase, FileId},
-    label::MAX_OCCURRENCES,
-    lexer::{SourceText, is_word},
+    lexer::SourceText,
     syntax::{LazyRegex, MAX_DISTANCE, compile, lossy},
 };
-
-/// The maximum number of other files that are searched for a declaration.
-pub(super) const MAX_FILES: usize = 200;
 
 impl SourceText<'_> {
     /// The expression that starts at `from`, up to the end of its statement or list item.
@@ -64,7 +59,7 @@ impl SourceText<'_> {
     }
 
     /// The types and initial values of the name at an offset. For an accessor, that is the start of its code.
-    fn declarations_at(&self, at: usize, length: usize) -> Vec<String> {
+    pub(super) fn declarations_at(&self, at: usize, length: usize) -> Vec<String> {
         let end = at + length;
         let head = |range: Range<usize>| lossy(&self.bare[range.start..range.end.min(range.start + 120)]);
         let line = self.line_start(at)..self.line_end(end);
@@ -84,41 +79,5 @@ impl SourceText<'_> {
         let before = &self.bare[..at];
         [&b"self."[..], b"this.", b"this->", b"@"].iter().any(|field| before.ends_with(field))
             || self.scope(at).definitions.iter().all(|name| name.start == at)
-    }
-}
-
-impl Codebase<'_> {
-    /// The types and constructors with which a name is declared, separated by spaces. A declaration in its own
-    /// file hides the others.
-    pub(super) fn declared_as(&self, file: FileId, name: &str) -> String {
-        let direct = self.declarations(file, name);
-        // `a = b` and `a = getB()` have the type of `b` and of `getB`.
-        let sources = direct.iter().take(8).filter_map(|value| {
-            let last = value.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).next()?;
-            let is_factory = last.starts_with(|c: char| c.is_ascii_lowercase()) || last.starts_with("New");
-            (is_factory && last != name && last.len() > 3).then_some(last)
-        });
-        let indirect: Vec<_> = sources.flat_map(|source| self.declarations(file, source)).collect();
-        [direct, indirect].concat().join(" ")
-    }
-
-    fn declarations(&self, file: FileId, name: &str) -> Vec<String> {
-        let search = |file: FileId, only_shared: bool| {
-            let text = self.text(file);
-            let found = text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).flat_map(|at| {
-                let found = text.declarations_at(at, name.len());
-                if found.is_empty() || only_shared && !text.is_shared(at) { Vec::new() } else { found }
-            });
-            found.collect::<Vec<_>>()
-        };
-        let own = search(file, false);
-        if !own.is_empty() {
-            return own;
-        }
-        let shared = self.cached(&self.shared_declarations, file, name, || {
-            let files = self.files_with(file, name);
-            files.iter().take(MAX_FILES).flat_map(|file| search(*file, true)).collect()
-        });
-        shared.to_vec()
     }
 }

@@ -9,7 +9,7 @@ use fencedlock_catalog::systems::Language;
 
 use super::{
     codebase::{Codebase, FileId},
-    function::Function,
+    function::{Function, Parameter},
     lexer::SourceText,
     names,
     syntax::{LazyRegex, compile, is_match},
@@ -27,6 +27,17 @@ pub(super) enum Usage {
     Annotation,
     /// They call the method that is generated for a named query.
     Query,
+}
+
+/// What a call that takes a lock does by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CallKind {
+    /// It sets a key or runs an SQL function, and other code has to release the lock.
+    Command,
+    /// Like `Command`, for a row whose key is not known. Its name is that of the table.
+    Row,
+    /// It may release the lock again, or the end of a transaction does.
+    Other,
 }
 
 #[derive(Clone, Debug)]
@@ -49,6 +60,7 @@ impl Helper {
         file: FileId,
         at: usize,
         name: &NameTemplate,
+        kind: CallKind,
         configured: &[&str],
     ) -> Option<Self> {
         let text = codebase.text(file);
@@ -84,8 +96,9 @@ impl Helper {
             {
                 return Some(helper(owner, Usage::Construction, function));
             }
-            let is_helper =
-                configured.contains(&&*function.name) || text.is_helper(function, &topic, at, name);
+            let is_helper = configured.contains(&&*function.name)
+                || text.is_helper(function, &topic, at, name)
+                || text.leaves_lock_held(function, at, name, kind);
             is_helper.then(|| helper(&function.name, Usage::Call, function))
         })
     }
@@ -93,11 +106,56 @@ impl Helper {
     /// Whether the callers choose the lock, as opposed to a helper for one lock or one family of keys.
     pub(super) fn is_generic(&self, name: &NameTemplate) -> bool {
         match self.usage {
-            Usage::Call => passes_key(&self.function, name) || !name.is_specific() && has_key(&self.function),
+            Usage::Call => {
+                passes_key(&self.function, name) || {
+                    let is_any_key =
+                        |own: &Parameter| names::is_any_key(&own.name) && name.depends_on(&own.name);
+                    !name.is_specific()
+                        && (has_key(&self.function) || self.function.parameters.iter().any(is_any_key))
+                }
+            }
             Usage::Query => !name.is_specific(),
             Usage::Construction | Usage::Annotation => !name.is_specific() || name.sources().next().is_some(),
         }
     }
+
+    /// Whether `name` only adds a prefix or a suffix to a key that may stand for any lock.
+    pub(super) fn wraps_any_key(&self, name: &NameTemplate) -> bool {
+        let is_whole_key = |own: &Parameter| {
+            (names::ends_with_any(&own.name, &["key", "keys"]) || names::mentions_lock(&own.name))
+                && name.depends_on(&own.name)
+        };
+        if self.usage == Usage::Call {
+            self.function.parameters.iter().any(is_whole_key)
+                || !depends_on_parameter(&self.function, name) && name.sources().any(names::is_key)
+        } else {
+            self.is_generic(name)
+        }
+    }
+
+    /// Whether `name` is one family of keys: the ID of an entity, or what a function builds from a parameter.
+    pub(super) fn builds_key(&self, name: &NameTemplate) -> bool {
+        let is_built = |source: &str| {
+            source.contains('(') && !names::has_any(source, &["hash", "hashtext", "crc32", "digest"])
+        };
+        self.function.parameters.iter().filter(|own| name.depends_on(&own.name)).any(|own| {
+            names::ends_with_any(&own.name, &["id"]) && !names::is_any_key(&own.name)
+                || name.sources().any(is_built)
+        })
+    }
+
+    /// The parameter that selects the row, if the helper claims one.
+    pub(super) fn row_parameter(&self) -> Option<&Parameter> {
+        row_parameter(&self.function)
+    }
+}
+
+fn row_parameter(function: &Function) -> Option<&Parameter> {
+    function.parameters.iter().find(|own| {
+        (names::is_any_key(&own.name)
+            || names::ends_with_any(&own.name, &["name", "lease", "job", "task", "role"]))
+            && !names::is_holder(&own.name)
+    })
 }
 
 fn has_key(function: &Function) -> bool {
@@ -155,17 +213,9 @@ impl SourceText<'_> {
         let yields = matches!(self.language, Language::Python | Language::Ruby)
             && is_match(&YIELD, &self.bare[function.body.clone()]);
         let parameters = || function.parameters.iter();
-        let runs_work = yields
-            || parameters().any(|parameter| {
-                names::is_callback(&parameter.name)
-                    && (parameter.is_function || self.calls(function, &parameter.name))
-            });
-        let takes_code = runs_work
-            || parameters().any(|parameter| {
-                parameter.is_function
-                    || names::is_callback(&parameter.name)
-                    || self.calls(function, &parameter.name)
-            });
+        let is_code = |parameter: &Parameter| parameter.is_function || self.calls(function, &parameter.name);
+        let runs_work = yields || parameters().any(|own| is_code(own) && !names::is_continuation(&own.name));
+        let takes_code = runs_work || parameters().any(|own| is_code(own) || names::is_callback(&own.name));
         let is_about_locks = names::suggests_exclusion(&function.name) || names::mentions_lock(topic);
         if takes_code {
             return is_about_locks
@@ -180,14 +230,35 @@ impl SourceText<'_> {
         only_takes && !self.releases(function, at)
     }
 
+    /// Whether a function runs a command and leaves the lock to its caller: it returns the command's result, or
+    /// its caller chooses the lock.
+    fn leaves_lock_held(&self, function: &Function, at: usize, name: &NameTemplate, kind: CallKind) -> bool {
+        static RELEASE: LazyRegex =
+            LazyLock::new(|| compile(r"(?i)unlock|release|(?:\.|->)(?:del|delete|forget)\b"));
+        let is_handed_over = match kind {
+            CallKind::Command => {
+                self.bare[self.line_start(at)..at].trim_ascii_start().starts_with(b"return ")
+                    || !name.is_specific() && depends_on_parameter(function, name)
+            }
+            CallKind::Row => row_parameter(function).is_some_and(|own| own.name != "id"),
+            CallKind::Other => false,
+        };
+        is_handed_over && !is_match(&RELEASE, &self.code[at..function.body.end.max(at)])
+    }
+
     /// Whether a function calls one of its parameters.
     fn calls(&self, function: &Function, parameter: &str) -> bool {
+        static CALL: LazyRegex = LazyLock::new(|| {
+            compile(
+                r"\A(?:\(|\.(?:call\b|(?i:run|apply|accept|invoke|proceed|perform)\(|(?:get|execute)\(\)))",
+            )
+        });
         let body = &function.body;
         memchr::memmem::find_iter(&self.bare[body.clone()], parameter).map(|at| body.start + at).any(|at| {
             let after = &self.bare[at + parameter.len()..];
             self.word_before(at).is_empty()
                 && self.receiver(at).is_none()
-                && [&b"("[..], b".call", b".run(", b".apply("].iter().any(|call| after.starts_with(call))
+                && is_match(&CALL, &after[..after.len().min(16)])
         })
     }
 

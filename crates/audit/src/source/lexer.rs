@@ -3,7 +3,7 @@
 //! This is not a parser. A quote that is not closed on its line is ordinary code, so a misread character
 //! affects only that line.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, ops::Range};
 
 use fencedlock_catalog::systems::Language;
 use memchr::{memchr, memmem};
@@ -21,12 +21,16 @@ pub(super) struct SourceText<'a> {
     /// The hash and offset of each word in `bare`, sorted.
     words: OnceCell<Vec<(u32, u32)>>,
     newlines: OnceCell<Vec<usize>>,
+    /// The start of each line of code, and the index of the nearest line above it with less indentation.
+    outline: OnceCell<Vec<(usize, Option<usize>)>>,
     /// The offset of the first pointcut, and the annotation that it intercepts.
     pub(super) pointcut: OnceCell<Option<(usize, String)>>,
 }
 
 /// The number of bytes around a position that count as its line, so that long lines take linear time.
 const LINE_WINDOW: usize = 2000;
+/// The maximum number of enclosing lines that are considered.
+const MAX_NESTING: usize = 64;
 /// The maximum length of a here document.
 const MAX_HEREDOC_BYTES: usize = 64 << 10;
 
@@ -58,6 +62,7 @@ impl<'a> SourceText<'a> {
             brackets: OnceCell::new(),
             words: OnceCell::new(),
             newlines: OnceCell::new(),
+            outline: OnceCell::new(),
             pointcut: OnceCell::new(),
         };
         if language.is_queries() {
@@ -103,6 +108,30 @@ impl<'a> SourceText<'a> {
         memchr(b'\n', &self.raw[at..to]).map_or(to, |length| at + length)
     }
 
+    /// The last line of code up to `at`, and then each line above it that has less indentation.
+    pub(super) fn enclosing_lines(&self, at: usize) -> impl Iterator<Item = Range<usize>> {
+        let outline = self.outline.get_or_init(|| {
+            let (mut lines, mut open) = (Vec::new(), Vec::<(usize, usize)>::new());
+            let mut start = 0;
+            for end in memchr::memchr_iter(b'\n', self.raw).chain([self.raw.len()]) {
+                let content = self.bare[start..end].trim_ascii_start();
+                // A closing bracket or an opening brace continues a signature that began on an earlier line.
+                if content.first().is_some_and(|first| ![IN_STRING, b')', b'}', b'{'].contains(first)) {
+                    let indentation = end - start - content.len();
+                    open.truncate(open.partition_point(|(_, outer)| *outer < indentation));
+                    lines.push((start, open.last().map(|(index, _)| *index)));
+                    open.push((lines.len() - 1, indentation));
+                }
+                start = end + 1;
+            }
+            lines
+        });
+        let own = outline.partition_point(|(start, _)| *start <= at).checked_sub(1);
+        std::iter::successors(own, |index| outline[*index].1)
+            .take(MAX_NESTING)
+            .map(|index| outline[index].0..self.line_end(outline[index].0))
+    }
+
     /// The offset of the bracket that closes the one at `open`, less than `limit` bytes later.
     pub(super) fn closing_bracket(&self, open: usize, limit: usize) -> Option<usize> {
         let brackets = self.brackets.get_or_init(|| {
@@ -125,6 +154,15 @@ impl<'a> SourceText<'a> {
 
     /// The offsets of a whole word outside comments and strings, in ascending order.
     pub(super) fn occurrences<'s>(&'s self, word: &'s [u8]) -> impl Iterator<Item = usize> + 's {
+        self.occurrences_from(word, 0)
+    }
+
+    /// The occurrences from an offset on.
+    pub(super) fn occurrences_from<'s>(
+        &'s self,
+        word: &'s [u8],
+        from: usize,
+    ) -> impl Iterator<Item = usize> + 's {
         let words = self.words.get_or_init(|| {
             let (mut words, mut at) = (Vec::new(), 0);
             for word in self.bare.split(|byte| !is_word(*byte)) {
@@ -137,7 +175,8 @@ impl<'a> SourceText<'a> {
             words
         });
         let wanted = hash(word);
-        let same_hash = words[words.partition_point(|(hash, _)| *hash < wanted)..].iter();
+        let same_hash =
+            words[words.partition_point(|(hash, at)| (*hash, *at as usize) < (wanted, from))..].iter();
         same_hash.take_while(move |(hash, _)| *hash == wanted).map(|(_, at)| *at as usize).filter(move |at| {
             self.bare[*at..]
                 .strip_prefix(word)

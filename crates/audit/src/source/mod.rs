@@ -1,41 +1,60 @@
 //! Finds the places where source code takes a distributed lock. Performs no I/O.
 //!
-//! [`scan`](scan::scan) matches one file against the patterns in `systems/catalog/`. [`resolve()`] then works
-//! on the whole `codebase`: it replaces the matches inside the project's `helpers` by their `callers`, and
-//! derives each lock's `name` as a `template`. `aspects` finds the annotations that stand for a helper.
+//! [`scan`](scan::scan) matches one file against the patterns in `systems/catalog/`, and collects its `mentions`
+//! of locks. [`resolve()`] then works on the whole `codebase`: it replaces the matches inside the project's `helpers`
+//! by their `callers`, and derives each lock's `name` as a `template`. `aspects` finds the annotations that stand
+//! for a helper. The mentions that remain are `possible` locks.
+//!
+//! `sites` describes each result as a `site`, with its `identity`, its `expiry` and its `faults`. `fencing` says
+//! whether it can be fenced, from its `api` and the `clients` among its imports and `dependencies`. `entries`
+//! matches baselines and annotations, whose earlier form uses a `label`.
 //!
 //! `files` selects the files, `lexer` finds comments and strings, `syntax` finds arguments and scopes,
-//! `function` finds parameters and bodies, and `declarations` finds the types and values of names. `site`
-//! describes the result, `label` identifies it in baselines, and `advice` says how to fence it.
+//! `function` finds parameters and bodies, and `declarations` and `lookup` find the types and values of names.
 
-mod advice;
+mod api;
 mod aspects;
+mod call;
 mod callers;
+mod clients;
 mod codebase;
 mod declarations;
+mod dependencies;
+pub(crate) mod entries;
+mod expiry;
+mod faults;
+mod fencing;
 pub mod files;
 mod function;
 mod helpers;
+mod identity;
 mod label;
 mod lexer;
+mod lookup;
+mod mentions;
 mod name;
 mod names;
 mod patterns;
+mod possible;
 pub mod resolve;
 pub mod scan;
 mod site;
+mod sites;
 mod syntax;
 mod template;
 #[cfg(test)]
 mod tests;
 
-pub use advice::StoreClients;
-pub(crate) use advice::is_dependency_file;
-pub(crate) use files::kind_of;
+pub use clients::{ProjectClients, StoreClients};
+pub use dependencies::DependencyFile;
+pub(crate) use dependencies::is_dependency_file;
+pub use entries::SiteDeclaration;
+pub use fencing::{Fenceable, GuardedDatabase};
 pub use files::{SourceKind, classify};
 pub use patterns::Patterns;
 pub(crate) use patterns::Wrapper;
+pub use possible::{PossibleKind, PossibleLock, PossibleSite};
 pub use resolve::resolve;
 pub use scan::scan;
 pub(crate) use scan::{FileScan, decode, is_minified};
-pub use site::{CallReference, LockSite, SiteDeclaration};
+pub use site::{CallReference, LockSite};

@@ -3,16 +3,14 @@
 
 use std::{cell::Cell, ops::Range, sync::LazyLock};
 
-use fencedlock_catalog::systems::Language;
+use fencedlock_catalog::systems::{Argument, Language};
 use fencedlock_core::util::text::normalized;
-use memchr::memmem;
 
 use super::{
     codebase::{Codebase, Definition, FileId},
-    declarations::MAX_FILES,
     function::Function,
-    label::MAX_OCCURRENCES,
     lexer::{IN_STRING, is_word},
+    lookup::Reference,
     names,
     syntax::{LazyRegex, MAX_DISTANCE, compile, is_match, lossy},
     template::{NameTemplate, Part, has_identifier},
@@ -30,6 +28,54 @@ pub(super) struct Evaluator<'a> {
 impl<'a> Evaluator<'a> {
     pub(super) const fn new(codebase: &'a Codebase<'a>) -> Self {
         Self { codebase, steps: Cell::new(0) }
+    }
+
+    /// The value of an argument, unless that is a duration, a connection or code to run.
+    pub(super) fn name(&self, file: FileId, range: Range<usize>) -> Option<NameTemplate> {
+        static NEVER: LazyRegex = LazyLock::new(|| {
+            compile(concat!(
+                r"\b(?:time\.(?:Milli)?[SMHDs][a-z]+|Duration|TimeSpan|TimeUnit|timedelta)\b|\d\.(?:second|minute|hour|day)",
+                r"|\A(?:async\b|function\b|func\(|lambda\b|[\w\s(),]*(?:=>|\s->))|\A(?:true|false|null|nil|None)\z",
+            ))
+        });
+        let text = self.codebase.text(file);
+        let (bare, value) = (&text.bare[range.clone()], self.expression(file, range.clone()));
+        if is_match(&NEVER, bare) {
+            return None;
+        }
+        if bare.contains(&IN_STRING) && value.is_specific() {
+            return Some(value);
+        }
+        let code = text.text(range.clone());
+        let is_named = match &value.0[..] {
+            [Part::Text(text)] => text.starts_with(|c: char| !c.is_ascii_digit()),
+            [Part::Constant(_)] => !names::has_any(&code, &["ttl", "timeout", "duration", "expiry"]),
+            _ => value.has_words(),
+        };
+        // The last word of `hash(session)` says nothing about its result.
+        let word = code.trim_end_matches("()").split('(').next().unwrap_or_default();
+        let is_setting = !is_named && (names::is_connection(word) || names::is_duration(word));
+        (!is_setting && !text.is_context(&range)).then_some(value)
+    }
+
+    /// The argument that most likely names the lock, if the called function does not show which one does.
+    pub(super) fn likely_name(&self, file: FileId, list: &Range<usize>) -> Option<NameTemplate> {
+        let text = self.codebase.text(file);
+        let keywords = ["key", "name"].map(|keyword| Argument::Named(keyword.into()));
+        if let Some(named) = text.argument(list, &keywords) {
+            return Some(self.expression(file, named));
+        }
+        let mut arguments = text.split(list.clone(), b',');
+        let is_key = |code: &[u8]| {
+            code.iter().all(|byte| is_word(*byte) || b"$.".contains(byte))
+                && names::ends_with_any(&lossy(code), &["key"])
+        };
+        arguments.sort_by_key(|argument| !is_key(&text.bare[argument.clone()]));
+        arguments.into_iter().find_map(|argument| match text.keyword(&argument) {
+            Some((keyword, value)) if value.is_empty() || names::is_duration(&lossy(keyword)) => None,
+            Some((_, value)) => self.name(file, value),
+            None => self.name(file, argument),
+        })
     }
 
     pub(super) fn expression(&self, file: FileId, range: Range<usize>) -> NameTemplate {
@@ -90,6 +136,7 @@ impl<'a> Evaluator<'a> {
 
     /// A string, with the arguments of a following `.format(…)` or `%`.
     fn literal(&self, file: FileId, range: Range<usize>) -> NameTemplate {
+        static SPRING: LazyRegex = LazyLock::new(|| compile(r"(?:\A|\+)\s*#[a-z]"));
         static FORMAT: LazyRegex =
             LazyLock::new(|| compile(r#"\A["']+\s*(?:\.format(?:ted)?\(|%\s*[(\[]?)"#));
         let text = self.codebase.text(file);
@@ -98,7 +145,11 @@ impl<'a> Evaluator<'a> {
             return NameTemplate::default();
         };
         let end = start + text.bare[start..range.end].iter().take_while(|byte| **byte == IN_STRING).count();
-        let template = self.interpolate(file, start, &text.text(start..end));
+        let contents = text.text(start..end);
+        if text.language.family() == Language::Java && is_match(&SPRING, &contents) {
+            return spring_expression(&contents);
+        }
+        let template = self.interpolate(file, start, &contents);
         let Some(found) = FORMAT.as_ref().and_then(|format| format.find(&text.bare[end..range.end])) else {
             return template;
         };
@@ -144,7 +195,7 @@ impl<'a> Evaluator<'a> {
             "nameof" => Some(NameTemplate::text(text.text(list))),
             "str" | "string" | "int" | "int32" | "int64" | "valueof" | "from" | "itoa" => first(),
             _ => {
-                let built = self.returned(file, &callee).map(|(function, template)| {
+                let built = self.returned(file, open, &callee).map(|(function, template)| {
                     template.substitute(|source| self.argument(file, &list, &function, source))
                 });
                 // A hash of a name identifies the lock as well as the name does.
@@ -171,18 +222,24 @@ impl<'a> Evaluator<'a> {
             function.parameters.iter().filter(|parameter| has_identifier(source, &parameter.name));
         let arguments =
             parameters.filter_map(|parameter| self.codebase.text(file).argument_for(list, parameter));
-        arguments.map(|argument| self.expression(file, argument)).min_by_key(|value| !value.is_specific())
+        arguments.filter_map(|argument| self.name(file, argument)).min_by_key(|value| !value.is_specific())
     }
 
-    /// The result of the function that builds a key, if only one has this name.
-    fn returned(&self, file: FileId, name: &str) -> Option<(Function, NameTemplate)> {
+    /// The result of the function that builds a key, if the class at `at` has it or only one has this name.
+    fn returned(&self, file: FileId, at: usize, name: &str) -> Option<(Function, NameTemplate)> {
         static RESULT: LazyRegex = LazyLock::new(|| compile(r"\breturn\s|\A\)[^\n{]*=>?\s*[^\s{>]"));
         if !names::words(name).iter().any(|word| ["key", "lock", "name"].contains(&word.as_str())) {
             return None;
         }
         let (own, all) = (self.codebase.definitions_in(file, name), self.codebase.definitions(file, name));
         let found = if own.is_empty() { &*all } else { &*own };
-        let [Definition { file, function, .. }] = found else { return None };
+        let Definition { file, function, .. } = if let [only] = found {
+            only
+        } else {
+            let scope = self.codebase.text(file).scope(at);
+            let next = own.partition_point(|other| other.function.at < scope.owner_line.start);
+            own.get(next).filter(|other| scope.owner.is_some() && other.owner == scope.owner)?
+        };
         let text = self.codebase.text(*file);
         let body = text.bare[function.body.clone()].trim_ascii_end();
         // Ruby and Rust return their last line.
@@ -197,13 +254,12 @@ impl<'a> Evaluator<'a> {
     /// A variable, field or constant that is used at `at`.
     fn reference(&self, file: FileId, at: usize, path: &str) -> NameTemplate {
         let unknown = NameTemplate::variable(path);
-        let mut segments =
-            path.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).filter(|word| !word.is_empty());
-        let (Some(name), qualifier) = (segments.next(), segments.next()) else { return unknown };
+        let Some(reference) = Reference::parse(path) else { return unknown };
         if path.contains(['(', '[', ' ']) || self.steps.replace(self.steps.get() + 1) >= MAX_STEPS {
             return unknown;
         }
-        if name == "value" && qualifier.is_some() {
+        let name = reference.name;
+        if name == "value" && reference.qualifier.is_some() {
             return self.reference(
                 file,
                 at,
@@ -212,96 +268,45 @@ impl<'a> Evaluator<'a> {
         }
         let text = self.codebase.text(file);
         let functions = text.functions_around(at);
-        if qualifier.is_none() && !path.starts_with('@') {
-            let start = functions.last().map_or(at, |function| function.body.start.min(at));
-            let earlier = memmem::rfind_iter(&text.bare[start..at], name).map(|found| start + found);
-            let mut whole = earlier
-                .filter(|found| text.word_before(*found).is_empty() && text.receiver(*found).is_none());
-            if let Some(value) = whole
-                .find_map(|found| text.assigned_value(found + name.len()).filter(|value| value.end <= at))
-            {
+        if reference.is_plain() {
+            if let Some(value) = text.local_value(&functions, at, name) {
                 let value = self.expression(file, value);
                 let source = value.sources().collect::<Vec<_>>().join(" ");
                 let renamed = || NameTemplate(vec![Part::Variable { shown: name.to_owned(), source }]);
                 return if value.is_specific() { value } else { renamed() };
             }
-            if functions
-                .iter()
-                .flat_map(|function| &function.parameters)
-                .any(|parameter| parameter.name == name)
-            {
-                return unknown;
+            if functions.iter().flat_map(|function| &function.parameters).any(|own| own.name == name) {
+                return NameTemplate::at_run_time(path);
             }
-        }
-        self.shared_value(file, name, qualifier).unwrap_or(unknown)
-    }
-
-    /// The value of a constant or field: in its own file, or else in the files that its qualifier names.
-    fn shared_value(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<NameTemplate> {
-        let codebase = self.codebase;
-        let qualifier = qualifier.filter(|word| !["self", "this", "cls", "static", "class"].contains(word));
-        let is_capitalized = |word: &str| word.starts_with(|c: char| c.is_ascii_uppercase());
-        let is_named = |other: FileId| {
-            qualifier.is_none_or(|qualifier| {
-                normalized(codebase.module(other)) == normalized(qualifier)
-                    || codebase.text(other).occurrences(qualifier.as_bytes()).next().is_some()
-            })
-        };
-        let is_constant = is_capitalized(name) || qualifier.is_some_and(is_capitalized);
-        if qualifier.is_some() && !is_constant && !qualifier.is_some_and(names::is_key) {
-            return None;
-        }
-        let own = self.value_in(file, name, qualifier).or_else(|| {
-            let is_method = codebase.text(file).language == Language::Ruby && qualifier.is_none();
-            is_method
-                .then(|| self.returned(file, name))?
-                .map(|(_, value)| value)
-                .filter(NameTemplate::is_specific)
-        });
-        if own.is_some()
-            || !is_constant
-                && (names::words(name).len() < 2 || codebase.text(file).language == Language::Ruby)
+        } else if text.starts_at_variable(&functions, at, path)
+            && !reference.qualifier.is_some_and(names::is_key)
         {
-            return own;
+            return NameTemplate::at_run_time(path);
         }
-        let others = codebase.files_with(file, name);
-        let others = others.iter().copied().filter(|other| *other != file).take(MAX_FILES);
-        let mut values: Vec<_> = others
-            .filter_map(|other| Some((other, self.value_in(other, name, qualifier)?)))
-            .filter(|(_, value)| value.sources().next().is_none())
-            .collect();
-        let is_imported = |other: FileId| codebase.mentions(file, codebase.module(other));
-        // `settings.NAME` and similar objects are not named after a file.
-        if qualifier.is_some_and(|word| !["settings", "config"].contains(&word)) {
-            values.retain(|(other, _)| is_named(*other));
+        let own = self.codebase.own_values(file, at, &reference);
+        if !own.is_empty() {
+            // Two files can read a constant with the same name from different settings.
+            let is_setting = reference.qualifier.is_none()
+                && !own.iter().any(|value| text.text(value.clone()).contains("iota"));
+            let mut values = own.into_iter().map(|value| self.expression(file, value));
+            let fallback = if is_setting { NameTemplate::at_run_time(path) } else { unknown };
+            return values.find(NameTemplate::is_specific).unwrap_or(fallback);
         }
-        if values.iter().any(|(other, _)| is_imported(*other)) {
-            values.retain(|(other, _)| is_imported(*other));
-        }
-        let (_, value) = values.pop()?;
-        values.iter().all(|(_, other)| *other == value).then_some(value)
+        let is_method = text.language == Language::Ruby && reference.qualifier.is_none();
+        let returned = is_method.then(|| self.returned(file, at, name)).flatten().map(|(_, value)| value);
+        returned
+            .filter(NameTemplate::is_specific)
+            .or_else(|| self.imported(file, at, &reference))
+            .unwrap_or(unknown)
     }
 
-    /// The specific value that a file gives to a constant, a field, an entry of an object or a Java enum.
-    fn value_in(&self, file: FileId, name: &str, qualifier: Option<&str>) -> Option<NameTemplate> {
-        let text = self.codebase.text(file);
-        let value = |at: usize| {
-            let end = at + name.len();
-            let is_entry = match text.bare[end..] {
-                [b':', b' ', b'"' | b'\'' | b'`', ..] => qualifier.is_some(),
-                [b'(', b'"', ..] => !name.contains(char::is_lowercase),
-                _ => false,
-            };
-            let value = text.assigned_value(end).or_else(|| is_entry.then(|| text.expression(end + 1)))?;
-            // Two classes of one file can have a constant with this name.
-            let is_other =
-                qualifier.is_some_and(|qualifier| text.scope(at).owner.as_deref() != Some(qualifier));
-            text.is_shared(at).then_some((is_other, value))
-        };
-        let mut values: Vec<_> =
-            text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).filter_map(value).collect();
-        values.sort_by_key(|(is_other, _)| *is_other);
-        values.into_iter().map(|(_, value)| self.expression(file, value)).find(NameTemplate::is_specific)
+    /// The value of a constant or field in other files, if they agree on it.
+    fn imported(&self, file: FileId, at: usize, reference: &Reference<'_>) -> Option<NameTemplate> {
+        let values = self.codebase.other_values(file, at, reference).into_iter();
+        let values = values.map(|(other, value)| self.expression(other, value));
+        let mut values = values.filter(|value| value.is_specific() && value.sources().next().is_none());
+        let first = values.next()?;
+        values.all(|other| other == first).then_some(first)
     }
 
     /// The name in an SQL function whose own name ends at `at`, or else the value that is bound to it.
@@ -309,6 +314,8 @@ impl<'a> Evaluator<'a> {
         static QUOTED: LazyRegex = LazyLock::new(|| {
             compile(r"\A[\w(\s]*'([^']+)'[\s)]*(?:::\w+)?(?:,|\z)|@Resource\s*=\s*N?'([^']+)'")
         });
+        static PLACEHOLDER: LazyRegex =
+            LazyLock::new(|| compile(r"(?:@|(?:\A|[^:]):|%\()([A-Za-z_]\w*)\s*(?:[^\s=\w]|\z)"));
         static PARAMETER: LazyRegex = LazyLock::new(|| compile(r#"\$\d|\?|%|[^:]:\w|\A:|@|\{\d*\}|["`]"#));
         let text = self.codebase.text(file);
         let arguments = text.sql_arguments(at);
@@ -322,22 +329,103 @@ impl<'a> Evaluator<'a> {
         if arguments.is_some() && !is_match(&PARAMETER, &written) {
             return self.interpolate(file, at, &written);
         }
+        let placeholder =
+            PLACEHOLDER.as_ref().and_then(|pattern| pattern.captures(written.as_bytes())?.get(1));
+        let placeholder = placeholder.map(|name| lossy(name.as_bytes()));
+        let by_name = placeholder.as_ref().and_then(|name| self.bound_by_name(file, at, name));
+        by_name
+            .or_else(|| self.bound_values(file, at).into_iter().find_map(|value| self.name(file, value)))
+            .or_else(|| placeholder.as_deref().map(NameTemplate::at_run_time))
+            .unwrap_or_default()
+    }
+
+    /// The key of the row that the SQL statement in `statement` claims, if it is fixed.
+    pub(super) fn row_key(&self, file: FileId, statement: &Range<usize>) -> Option<NameTemplate> {
+        static KEY: LazyRegex = LazyLock::new(|| {
+            compile(
+                r"(?is)\bvalues\s*\(\s*'([^']+)'|\bwhere\b.*?\b(?:\w*(?:name|key)|id|resource)\W{0,2}\s*=\s*'([^']+)'",
+            )
+        });
+        let code = &self.codebase.text(file).code[statement.clone()];
+        if let Some(key) =
+            KEY.as_ref()?.captures(code).and_then(|found| found.iter().skip(1).flatten().next())
+        {
+            return Some(self.interpolate(file, statement.start, &lossy(key.as_bytes())));
+        }
+        // Any other bound text may be the holder or a new state.
+        let text = self.codebase.text(file);
+        let is_key = |value: &Range<usize>| {
+            let code = text.text(value.clone());
+            !code.contains(['"', '\'']) && names::is_key(&code) || names::has_any(&code, &["lock", "lease"])
+        };
+        let is_lock_table = names::has_any(
+            &text.text(text.word_before(statement.start)),
+            &["lock", "locks", "lease", "leases"],
+        );
+        let values = self.bound_values(file, statement.start).into_iter();
+        let values = values
+            .filter(|value| !names::is_holder(&text.text(value.clone())) && (is_lock_table || is_key(value)));
+        values.filter_map(|value| self.name(file, value)).find(NameTemplate::has_words)
+    }
+
+    /// The value that follows the quoted name of a placeholder, as in `AddWithValue("id", key)` or `['id' => key]`.
+    fn bound_by_name(&self, file: FileId, at: usize, placeholder: &str) -> Option<NameTemplate> {
+        static BINDING: LazyRegex = LazyLock::new(|| compile(r#"["'][@:]?(\w+)["']\s*(?:,|=>|:)"#));
+        let text = self.codebase.text(file);
+        let mut bindings = BINDING.as_ref()?.captures_iter(&text.code[at..text.code.len().min(at + 600)]);
+        let found = bindings.find(|found| &found[1] == placeholder.as_bytes())?;
+        self.name(file, text.expression(at + found.get(0)?.end()))
+    }
+
+    /// The arguments that follow the string around `at`. Those in a list or an object count singly.
+    fn bound_values(&self, file: FileId, at: usize) -> Vec<Range<usize>> {
+        const MAX_VALUES: usize = 8;
+        let text = self.codebase.text(file);
         let after =
             at + text.bare[at..].iter().take(MAX_DISTANCE).take_while(|byte| **byte == IN_STRING).count();
         let delimiter = text.bare[after..].iter().take(4).take_while(|byte| b"\"'`#".contains(byte)).count();
-        let bound = match text.bare[after + delimiter..].trim_ascii_start() {
+        let following = |end: usize| match text.bare[end..].trim_ascii_start() {
+            [b',', rest @ ..] => Some(text.expression(text.bare.len() - rest.len())),
+            _ => None,
+        };
+        let first = match text.bare[after + delimiter..].trim_ascii_start() {
+            // After a call, a keyword is the next field of a structure.
+            [b')', b',', rest @ ..]
+                if text.keyword(&text.expression(text.bare.len() - rest.len())).is_some() =>
+            {
+                return Vec::new();
+            }
             [b',' | b'+' | b'%', rest @ ..] | [b')', b',', rest @ ..] => {
                 text.expression(text.bare.len() - rest.len())
             }
-            _ => return NameTemplate::default(),
+            _ => return Vec::new(),
         };
-        // Named parameters come in an object.
-        let fields =
-            text.bare[bound.clone()].iter().position(|byte| *byte == b'{').map(|open| bound.start + open + 1);
-        let field = fields.map(|from| text.expression(from)).map(|field| {
-            let colon = text.bare[field.clone()].iter().position(|byte| b":=".contains(byte));
-            colon.map_or_else(|| field.clone(), |colon| field.start + colon + 1..field.end)
-        });
-        self.expression(file, field.unwrap_or(bound))
+        let arguments =
+            std::iter::successors(Some(first), |previous| following(previous.end)).take(MAX_VALUES);
+        let items = |argument: Range<usize>| {
+            let bare = &text.bare[argument.clone()];
+            let open = if bare.starts_with(b"[") || bare.starts_with(b"(") {
+                Some(0)
+            } else {
+                memchr::memchr(b'{', bare)
+            };
+            match open.filter(|open| {
+                text.closing_bracket(argument.start + open, MAX_DISTANCE) == Some(argument.end - 1)
+            }) {
+                Some(open) => text.split(argument.start + open + 1..argument.end - 1, b','),
+                None => vec![argument],
+            }
+        };
+        let value = |item: Range<usize>| text.keyword(&item).map_or(item, |(_, value)| value);
+        arguments.flat_map(items).map(value).filter(|value| !value.is_empty()).collect()
     }
+}
+
+/// A key in Spring's expression language, such as `'order:' + #order.id`.
+fn spring_expression(expression: &str) -> NameTemplate {
+    let part = |operand: &str| match operand.trim().strip_prefix('\'') {
+        Some(text) => NameTemplate::text(text.trim_end_matches('\'')).0,
+        None => NameTemplate::at_run_time(operand.trim().trim_start_matches('#')).0,
+    };
+    NameTemplate(expression.split('+').flat_map(part).collect())
 }

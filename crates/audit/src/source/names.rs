@@ -22,7 +22,7 @@ pub(super) fn words(name: &str) -> Vec<String> {
     words
 }
 
-fn has_any(name: &str, wanted: &[&str]) -> bool {
+pub(super) fn has_any(name: &str, wanted: &[&str]) -> bool {
     words(name).iter().any(|word| wanted.contains(&word.as_str()))
 }
 
@@ -38,14 +38,41 @@ pub(super) fn suggests_exclusion(text: &str) -> bool {
 
 /// Whether a key says that work is under way.
 pub(super) fn suggests_work(key: &str) -> bool {
-    has_any(key, &["running", "progress", "inprogress", "busy"])
+    has_any(key, &["running", "progress", "inprogress", "busy", "claim"])
+}
+
+/// Whether a key records that something has happened, so that it does not happen again.
+pub(super) fn is_marker(key: &str) -> bool {
+    const WORDS: &[&str] = &[
+        "replay",
+        "nonce",
+        "jti",
+        "seen",
+        "used",
+        "sent",
+        "notified",
+        "processed",
+        "dedup",
+        "dedupe",
+        "duplicate",
+        "idempotency",
+        "idempotent",
+        "throttle",
+        "cooldown",
+        "debounce",
+        "ratelimit",
+        "rate",
+        "otp",
+        "consumed",
+    ];
+    has_any(key, WORDS) && !suggests_exclusion(key)
 }
 
 fn starts_with_any(name: &str, wanted: &[&str]) -> bool {
     words(name).first().is_some_and(|word| wanted.contains(&word.as_str()))
 }
 
-fn ends_with_any(name: &str, wanted: &[&str]) -> bool {
+pub(super) fn ends_with_any(name: &str, wanted: &[&str]) -> bool {
     words(name).iter().rfind(|word| *word != "async").is_some_and(|word| wanted.contains(&word.as_str()))
 }
 
@@ -93,6 +120,51 @@ pub(super) fn is_key(name: &str) -> bool {
         || mentions_lock(name) && ends_with_any(name, &["name", "id", "path", "lock", "type"])
 }
 
+/// Whether a parameter is named like a value that can stand for any lock, unlike `order_id`.
+pub(super) fn is_any_key(name: &str) -> bool {
+    const NAMES: &[&str] =
+        &["id", "identifier", "scope", "what", "label", "tag", "kind", "type", "code", "hash"];
+    is_key(name) || NAMES.contains(&normalized(name).as_str())
+}
+
+/// Whether a parameter is named like the function to which Node passes a result.
+pub(super) fn is_continuation(name: &str) -> bool {
+    ["callback", "cb", "done", "next", "resolve", "reject"].contains(&name.trim_start_matches('_'))
+}
+
+/// Whether a variable is named like a duration, which is never a lock's name.
+pub(super) fn is_duration(name: &str) -> bool {
+    const NAMES: &[&str] = &[
+        "ttl",
+        "timeout",
+        "duration",
+        "expiry",
+        "expire",
+        "expires",
+        "expiration",
+        "interval",
+        "lifetime",
+        "time",
+        "ms",
+        "millis",
+        "milliseconds",
+        "sec",
+        "secs",
+        "seconds",
+        "minutes",
+        "deadline",
+        "wait",
+        "for",
+        "in",
+    ];
+    ends_with_any(name, NAMES)
+}
+
+/// Whether a variable is named like the holder of a lock.
+pub(super) fn is_holder(name: &str) -> bool {
+    has_any(name, &["owner", "holder", "hostname", "identity", "worker", "instance"]) && !is_key(name)
+}
+
 /// Whether a parameter is named like code to run.
 pub(super) fn is_callback(name: &str) -> bool {
     const NAMES: &[&str] =
@@ -121,6 +193,13 @@ pub(super) fn is_connection(name: &str) -> bool {
         "context",
         "self",
         "this",
+        "datasource",
+        "engine",
+        "jedis",
+        "pdo",
+        "knex",
+        "prisma",
+        "cancellation",
     ];
     ends_with_any(name, NAMES)
 }
@@ -142,9 +221,4 @@ pub(super) fn is_distinctive(name: &str) -> bool {
         "lockinterruptibly",
     ];
     mentions_lock(name) && !COMMON.contains(&normalized(name).as_str())
-}
-
-/// Whether a function is named like the end of some work.
-pub(super) fn is_ending(name: &str) -> bool {
-    has_any(name, &["release", "unlock", "finish", "done", "end", "stop", "exit", "aexit", "dispose"])
 }

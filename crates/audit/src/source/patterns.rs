@@ -6,7 +6,7 @@ use fencedlock_catalog::systems::{Argument, Language, SourcePattern, catalog};
 use regex::bytes::{Regex, RegexSet, RegexSetBuilder};
 use serde::Deserialize;
 
-use super::{site::LockApi, syntax::compile};
+use super::{api::LockApi, syntax::compile};
 
 /// A project's own function or annotation that takes a lock, as named in `.fencedlock.yaml`.
 #[derive(Clone, Debug, Deserialize)]
@@ -16,7 +16,7 @@ pub struct Wrapper {
     call: String,
     /// The store of the lock, such as `Redis`.
     lock: String,
-    /// The argument that holds the lock's name. Defaults to the first.
+    /// The argument that holds the lock's name. Defaults to one that is named like a key, or else the first.
     name: Option<NameArgument>,
 }
 
@@ -47,6 +47,8 @@ impl Wrapper {
     }
 
     fn pattern(&self) -> SourcePattern {
+        /// A dot stands for the member access of each language, also after a call or on the next line.
+        const MEMBER: &str = r"(?:\([^()]*\))?[!?&]?\s*(?:\.|->|::)";
         let boundary = if self.call.starts_with(['@', '.', ':']) { "" } else { r"\b" };
         let (group, name) = match &self.name {
             Some(NameArgument::Exists(false)) => ("?<name>", Vec::new()),
@@ -54,9 +56,10 @@ impl Wrapper {
             Some(NameArgument::Exists(true)) | None => ("?:", vec![Argument::Position(1)]),
         };
         SourcePattern {
-            call: format!(r"{boundary}({group}{})\b", regex::escape(&self.call)),
+            call: format!(r"{boundary}({group}{})\b", regex::escape(&self.call).replace(r"\.", MEMBER)),
             lock: self.lock.clone(),
             name,
+            likely: self.name.is_none(),
             ..SourcePattern::default()
         }
     }
@@ -105,12 +108,25 @@ type LanguagePatterns = (Vec<Arc<Pattern>>, Option<RegexSet>);
 /// The patterns of an audit.
 pub struct Patterns {
     wrappers: Vec<Wrapper>,
+    /// The possible locks that the project has dismissed.
+    pub(super) not_locks: Vec<String>,
     by_language: [OnceLock<LanguagePatterns>; Language::COUNT],
 }
 
 impl Patterns {
     pub fn new(wrappers: &[Wrapper]) -> Self {
-        Self { wrappers: wrappers.to_vec(), by_language: Default::default() }
+        Self { wrappers: wrappers.to_vec(), not_locks: Vec::new(), by_language: Default::default() }
+    }
+
+    /// Omits the possible locks with these names.
+    #[must_use]
+    pub fn dismissing(self, not_locks: &[String]) -> Self {
+        Self { not_locks: not_locks.to_vec(), ..self }
+    }
+
+    /// The names of the wrappers' functions, without their receivers.
+    pub(super) fn wrapper_functions(&self) -> Vec<&str> {
+        self.wrappers.iter().filter_map(|wrapper| wrapper.call.rsplit(['.', ':', '@']).next()).collect()
     }
 
     /// The patterns whose `call` occurs in a file, the most specific first.
@@ -122,7 +138,9 @@ impl Patterns {
             let mut patterns: Vec<_> = own
                 .chain(known.map(|(library, pattern)| Pattern::new(library, pattern.clone(), false)))
                 .collect();
-            patterns.sort_by_key(|pattern| pattern.definition.likely);
+            patterns.sort_by_key(|pattern| {
+                (!pattern.is_configured, pattern.definition.possible, pattern.definition.likely)
+            });
             let calls = patterns.iter().map(|pattern| &pattern.definition.call);
             let set = RegexSetBuilder::new(calls).unicode(false).multi_line(true).build().ok();
             (patterns, set)

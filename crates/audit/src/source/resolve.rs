@@ -7,56 +7,35 @@ use std::{
     sync::LazyLock,
 };
 
-use fencedlock_catalog::{findings::object::SourceLocation, systems::Argument};
+use fencedlock_catalog::{
+    findings::object::SourceLocation,
+    systems::{Argument, Risk},
+};
 
 use super::{
-    advice::StoreClients,
+    api::LockApi,
+    call::{Call, CallId, Certainty, MAX_DEPTH, chain, reached},
     callers::{CallEvidence, Caller},
+    clients::ProjectClients,
     codebase::{Codebase, FileId},
-    helpers::{Helper, Usage},
+    dependencies::DependencyFile,
+    helpers::{CallKind, Helper, Usage},
+    identity,
     label::MAX_OCCURRENCES,
     lexer::SourceText,
     name::Evaluator,
     names,
+    patterns::Patterns,
+    possible::{self, Explained, PATTERN_WEIGHT, PossibleKind, PossibleLock, PossibleSite},
     scan::{FileScan, Match},
-    site::{CallReference, LockApi, LockSite, SourceLocks},
+    site::{LockSite, SourceLocks},
+    sites::Sites,
     syntax::{LazyRegex, compile, is_match, lossy},
     template::NameTemplate,
 };
 
-/// The maximum number of helpers between a site and its library.
-const MAX_DEPTH: usize = 12;
-
-/// An index into the calls of a [`Resolver`].
-type CallId = usize;
-
-/// How much a call is known to take a lock.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Certainty {
-    /// It is not a call, but the definition of a function that is named like a lock function.
-    Definition,
-    Likely,
-    Library,
-    Configured,
-}
-
-/// A call of a library or of a helper.
-struct Call {
-    file: FileId,
-    /// The end of the called name.
-    end: usize,
-    api: LockApi,
-    certainty: Certainty,
-    name: NameTemplate,
-    label: Option<String>,
-    /// The calls inside the helpers that it may reach. The first one determines `api` and `name`.
-    reaches: Vec<CallId>,
-    /// The helper that contains it.
-    helper: Option<Helper>,
-    /// Whether that helper has a known caller.
-    is_used: bool,
-    is_release: bool,
-}
+/// The number of possible locks whose helper's callers are searched. Each search reads all files.
+const MAX_FOLLOWED_POSSIBLE_LOCKS: usize = 50;
 
 struct Resolver<'a> {
     codebase: &'a Codebase<'a>,
@@ -67,46 +46,47 @@ struct Resolver<'a> {
     by_line: HashMap<(FileId, u32), CallId>,
     /// The first call in each helper, by the offset of the helper's name.
     helpers: HashMap<(FileId, usize), CallId>,
+    /// The variables that hold a lock, by their file, the start of their function, and their name.
+    handles: HashSet<(FileId, usize, String)>,
 }
 
-/// Finds the lock sites of all files, in file order.
-pub fn resolve(files: &[FileScan]) -> SourceLocks {
+/// Finds the lock sites of all files, in file order, and the possible locks.
+pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &Patterns) -> SourceLocks {
     let codebase = Codebase::new(files);
-    let matches = || {
-        files.iter().enumerate().flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)))
-    };
-    let configured = matches().filter(|(_, found)| found.pattern.is_configured);
-    let configured =
-        configured.filter_map(|(_, found)| found.pattern.api.library.rsplit(['.', ':', '@']).next());
     let mut resolver = Resolver {
         codebase: &codebase,
-        configured: configured.collect::<HashSet<_>>().into_iter().collect(),
+        configured: patterns.wrapper_functions(),
         calls: Vec::new(),
         by_line: HashMap::new(),
         helpers: HashMap::new(),
+        handles: HashSet::new(),
     };
-    // A definition only counts if no library shows what its function does.
-    for definitions in [false, true] {
-        let mut next = resolver.calls.len();
-        for (file, found) in matches().filter(|(_, found)| found.pattern.definition.defines == definitions) {
-            resolver.add_match(file, found);
-        }
-        resolver.calls[next..].sort_by_key(|call| std::cmp::Reverse(call.certainty));
-        for (id, call) in resolver.calls.iter().enumerate().skip(next) {
-            resolver.by_line.insert((call.file, codebase.text(call.file).line(call.end)), id);
-        }
-        while next < resolver.calls.len() {
-            resolver.follow(next);
-            next += 1;
-        }
+    let matches =
+        files.iter().enumerate().flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)));
+    let (certain, unconfirmed): (Vec<_>, Vec<_>) = matches.partition(|(file, found)| {
+        !found.is_possible || resolver.configured.contains(&&*resolver.taker(*file, found))
+    });
+    for (file, found) in certain {
+        resolver.add_match(file, found);
     }
-    let mut locks = resolver.finish();
-    if !locks.sites.is_empty() {
-        locks.stores = files
-            .iter()
-            .fold(StoreClients::default(), |stores, file| stores.and(StoreClients::named_in(&file.text)));
+    resolver.calls.sort_by_key(|call| std::cmp::Reverse(call.certainty));
+    for (id, call) in resolver.calls.iter().enumerate() {
+        resolver.by_line.insert((call.file, codebase.text(call.file).line(call.end)), id);
     }
-    locks
+    let mut next = 0;
+    while next < resolver.calls.len() {
+        resolver.follow(next);
+        next += 1;
+    }
+    let explained = resolver.explained();
+    let from_patterns = unconfirmed.into_iter().enumerate().filter_map(|(count, (file, found))| {
+        resolver.possible_lock(file, found, &explained, count < MAX_FOLLOWED_POSSIBLE_LOCKS)
+    });
+    let possible =
+        possible::rank(&codebase, &explained, from_patterns.collect(), dependencies, &patterns.not_locks);
+    let clients = ProjectClients::new(dependencies);
+    let (sites, internals) = resolver.select_sites(&clients);
+    SourceLocks { sites, internals, possible, clients }
 }
 
 impl Resolver<'_> {
@@ -123,6 +103,7 @@ impl Resolver<'_> {
         let has_sql = self.codebase.files[file].matches.iter().take(MAX_OCCURRENCES).any(|other| {
             !definition.sql
                 && other.pattern.definition.sql
+                && !other.is_possible
                 && other.pattern.api.library == pattern.api.library
                 && arguments.contains(&other.end)
         });
@@ -136,31 +117,115 @@ impl Resolver<'_> {
         };
         let certainty = match definition {
             _ if pattern.is_configured => Certainty::Configured,
-            _ if definition.defines => Certainty::Definition,
-            _ if definition.likely => Certainty::Likely,
+            _ if definition.likely || definition.possible => Certainty::Likely,
             _ => Certainty::Library,
         };
-        let name = self.name_of(file, found);
-        self.add(Call { label, ..self.call(file, *end, arguments, pattern.api.clone(), certainty, name) });
+        let (name, kind) = self.name_of(file, found);
+        let expires = pattern.api.risk == Risk::Expires && !definition.sql;
+        let expiry = expires.then(|| self.codebase.expiry(file, arguments, definition)).flatten();
+        let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
+        self.add(Call { kind, expiry, label, ..call });
     }
 
-    fn name_of(&self, file: FileId, found: &Match) -> NameTemplate {
+    fn name_of(&self, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
         let (text, evaluator) = (self.codebase.text(file), Evaluator::new(self.codebase));
-        let definition = &found.pattern.definition;
-        if let Some(name) = &found.captured {
-            NameTemplate::text(name)
-        } else if definition.sql {
-            evaluator.sql(file, found.end)
-        } else if let Some(argument) = text.argument(&found.arguments, &definition.name) {
-            evaluator.expression(file, argument)
+        let (Match { pattern, arguments, end, .. }, definition) = (found, &found.pattern.definition);
+        let name = if let Some(name) = &found.captured {
+            match definition.sql.then(|| evaluator.row_key(file, arguments)) {
+                Some(Some(key)) => key,
+                Some(None) => return (NameTemplate::text(name), CallKind::Row),
+                None => NameTemplate::text(name),
+            }
+        } else if definition.sql && !definition.possible {
+            evaluator.sql(file, *end)
         } else {
-            definition
-                .job
-                .then(|| text.job_name(found.end))
-                .flatten()
-                .map(NameTemplate::text)
+            let argument = text.argument(arguments, &definition.name);
+            // The position of the name is only a guess for a project's own function.
+            let is_guess = pattern.is_configured || definition.likely && !definition.needs_lock_word;
+            let name = match argument {
+                _ if pattern.is_configured && definition.likely => None,
+                Some(argument) if is_guess => evaluator.name(file, argument),
+                argument => argument.map(|argument| evaluator.expression(file, argument)),
+            };
+            name.or_else(|| is_guess.then(|| evaluator.likely_name(file, arguments))?)
+                .or_else(|| definition.job.then(|| text.job_name(*end))?.map(NameTemplate::text))
                 .unwrap_or_default()
+        };
+        let is_command =
+            definition.needs_lock_word || definition.sql && pattern.api.risk != Risk::Transaction;
+        (name, if is_command { CallKind::Command } else { CallKind::Other })
+    }
+
+    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file.
+    fn taker(&self, file: FileId, found: &Match) -> String {
+        let scope = self.codebase.text(file).scope(found.end);
+        scope.function.or(scope.owner).unwrap_or_else(|| {
+            let stem =
+                identity::file_name(&self.codebase.files[file].name).split('.').next().unwrap_or_default();
+            format!("in_{}", names::words(stem).join("_"))
+        })
+    }
+
+    /// Describes a match that may be a lock. With `follow`, that includes the callers of the helper around it.
+    fn possible_lock(
+        &self,
+        file: FileId,
+        found: &Match,
+        explained: &Explained,
+        follow: bool,
+    ) -> Option<PossibleLock> {
+        let text = self.codebase.text(file);
+        let scope = text.scope(found.end);
+        let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
+        if explained.lines.contains(&(file, text.line(found.end)))
+            || explained.scopes.get(&(file, scope.start)) == Some(&true)
+            || scope.function.is_some_and(|function| names::is_other_operation(&function, &topic))
+        {
+            return None;
         }
+        let site = |file: FileId, end: usize, name: &NameTemplate| {
+            let text = self.codebase.text(file);
+            let place = SourceLocation {
+                file: self.codebase.files[file].name.clone(),
+                line: text.line(end),
+                context: None,
+            };
+            PossibleSite { place, function: text.function_name(end), lock: name.show() }
+        };
+        let (name, kind) = self.name_of(file, found);
+        let mut sites = vec![site(file, found.end, &name)];
+        if let Some(helper) =
+            follow.then(|| Helper::around(self.codebase, file, found.end, &name, kind, &[])).flatten()
+        {
+            let callers = helper.callers(self.codebase).into_iter();
+            sites.extend(
+                callers
+                    .map(|caller| site(caller.file, caller.end, &self.bind(&helper, &name, kind, &caller))),
+            );
+        }
+        Some(PossibleLock {
+            name: self.taker(file, found),
+            kind: PossibleKind::Call,
+            store: found.pattern.definition.lock.clone(),
+            has_arguments: true,
+            weight: PATTERN_WEIGHT + i32::from(sites.len() > 1),
+            sites,
+        })
+    }
+
+    fn explained(&self) -> Explained {
+        let mut explained =
+            Explained { lines: self.by_line.keys().copied().collect(), ..Explained::default() };
+        explained.wrappers.extend(self.configured.iter().map(|name| (*name).to_owned()));
+        for call in &self.calls {
+            let scope = self.codebase.text(call.file).scope(call.end);
+            if let Some(function) = scope.function {
+                *explained.scopes.entry((call.file, scope.start)).or_default() |= call.helper.is_some();
+                explained.functions.extend(call.helper.is_none().then_some(function));
+            }
+        }
+        explained.handles.extend(self.handles.iter().map(|(file, _, name)| (*file, name.clone())));
+        explained
     }
 
     fn call(
@@ -178,41 +243,60 @@ impl Resolver<'_> {
         let text = self.codebase.text(file);
         let scope = text.scope(end);
         let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
-        let is_release = is_match(&RELEASE, &text.bare[arguments.end..])
+        let is_secondary = is_match(&RELEASE, &text.bare[arguments.end..])
             || scope.function.is_some_and(|function| names::is_other_operation(&function, &topic));
         Call {
             file,
             end,
             api,
+            kind: CallKind::Other,
             certainty,
             name,
+            has_open_name: false,
+            expiry: None,
             label: None,
             reaches: Vec::new(),
             helper: None,
             is_used: false,
-            is_release,
+            is_secondary,
         }
     }
 
     fn add(&mut self, call: Call) {
-        self.by_line.insert((call.file, self.codebase.text(call.file).line(call.end)), self.calls.len());
+        let text = self.codebase.text(call.file);
+        if let Some(handle) = text.assigned_name(call.end) {
+            self.handles.insert((call.file, text.scope(call.end).start, handle));
+        }
+        self.by_line.insert((call.file, text.line(call.end)), self.calls.len());
         self.calls.push(call);
     }
 
-    /// A call, followed by the calls inside the helpers that it goes through.
-    fn chain(&self, id: CallId) -> impl Iterator<Item = CallId> {
-        std::iter::successors(Some(id), |id| self.calls[*id].reaches.first().copied()).take(MAX_DEPTH)
+    /// Whether a call acquires a lock that its function has created, as `mutex.Lock()` does after `NewMutex(name)`.
+    fn uses_handle(&self, call: &Call) -> bool {
+        let text = self.codebase.text(call.file);
+        let has_key = call.name.has_words()
+            && text
+                .argument_list(call.end)
+                .is_some_and(|list| Evaluator::new(self.codebase).likely_name(call.file, &list).is_some());
+        let receiver = text.receiver(text.word_before(call.end).start).map(|name| text.text(name));
+        !has_key
+            && receiver.is_some_and(|name| {
+                text.assigned_name(call.end).as_ref() != Some(&name)
+                    && self.handles.contains(&(call.file, text.scope(call.end).start, name))
+            })
     }
 
     /// Adds the callers of the helper around a call, if there is one.
     fn follow(&mut self, id: CallId) {
+        self.calls[id].is_secondary |= self.uses_handle(&self.calls[id]);
         let call = &self.calls[id];
         // An election runs for the whole process, whoever starts it.
         let is_election = &*call.api.store == "Lease" && call.name.is_specific();
-        if call.is_release || is_election || self.chain(id).count() == MAX_DEPTH {
+        if call.is_secondary || is_election || chain(&self.calls, id).count() == MAX_DEPTH {
             return;
         }
-        let Some(helper) = Helper::around(self.codebase, call.file, call.end, &call.name, &self.configured)
+        let Some(helper) =
+            Helper::around(self.codebase, call.file, call.end, &call.name, call.kind, &self.configured)
         else {
             return;
         };
@@ -236,11 +320,28 @@ impl Resolver<'_> {
     /// Records a call of the helper around `inner`. Returns false if a library explains the call better.
     fn add_caller(&mut self, inner: CallId, helper: &Helper, caller: &Caller) -> bool {
         let text = self.codebase.text(caller.file);
-        let Call { api, certainty, name, .. } = &self.calls[inner];
-        let name = self.bind(helper, name, caller);
-        let is_weak = *certainty == Certainty::Definition;
-        let certainty = (*certainty).clamp(Certainty::Likely, Certainty::Library);
-        let mut call = self.call(caller.file, caller.end, &caller.arguments, api.clone(), certainty, name);
+        let Call { api, certainty, kind, name: inner_name, has_open_name, expiry, .. } = &self.calls[inner];
+        let name = self.bind(helper, inner_name, *kind, caller);
+        let selects_row =
+            *kind == CallKind::Row && helper.row_parameter().is_some_and(|own| own.name != "id");
+        let is_unchanged = name.shape() == inner_name.shape();
+        let expiry = (api.risk == Risk::Expires).then(|| {
+            self.codebase.expiry_at_caller(expiry.as_ref(), &helper.function, caller.file, &caller.arguments)
+        });
+        let mut call = Call {
+            kind: if *kind == CallKind::Row && is_unchanged { CallKind::Row } else { CallKind::Other },
+            has_open_name: is_unchanged
+                && (*has_open_name || selects_row || helper.wraps_any_key(inner_name)),
+            expiry: expiry.flatten(),
+            ..self.call(
+                caller.file,
+                caller.end,
+                &caller.arguments,
+                api.clone(),
+                (*certainty).min(Certainty::Library),
+                name,
+            )
+        };
         let Some(&known) = self.by_line.get(&(caller.file, text.line(caller.end))) else {
             call.label =
                 text.label(caller.arguments.clone(), &usual_arguments(), text.scope(caller.end).start);
@@ -248,25 +349,45 @@ impl Resolver<'_> {
             self.add(call);
             return true;
         };
-        if self.chain(inner).any(|id| id == known) {
+        if chain(&self.calls, inner).any(|id| id == known) {
             return false;
         }
         let known = &mut self.calls[known];
         let is_library = known.certainty == Certainty::Library && known.reaches.is_empty();
-        if is_library && (caller.evidence == CallEvidence::Name || is_weak) {
+        if is_library && caller.evidence == CallEvidence::Name {
             return false;
         }
-        if known.reaches.is_empty() && known.certainty != Certainty::Configured && !is_weak {
-            (known.api, known.name) = (call.api, call.name);
+        if known.reaches.is_empty() {
+            if known.certainty != Certainty::Configured {
+                known.api = call.api;
+            }
+            if known.certainty != Certainty::Configured
+                || !known.name.is_specific() && call.name.is_specific()
+            {
+                (known.name, known.has_open_name, known.kind) = (call.name, call.has_open_name, call.kind);
+            }
+            known.expiry = call.expiry;
         }
         known.reaches.push(inner);
         true
     }
 
     /// The name of a helper's lock at one of its calls.
-    fn bind(&self, helper: &Helper, name: &NameTemplate, caller: &Caller) -> NameTemplate {
-        let evaluator = Evaluator::new(self.codebase);
+    fn bind(&self, helper: &Helper, name: &NameTemplate, kind: CallKind, caller: &Caller) -> NameTemplate {
+        let (text, evaluator) = (self.codebase.text(caller.file), Evaluator::new(self.codebase));
         let parameters = &helper.function.parameters;
+        // A local function uses the variables of the function around it.
+        if parameters.is_empty()
+            && caller.file == helper.file
+            && text.scope(helper.function.at).definitions.len() > 1
+        {
+            return name.clone();
+        }
+        if kind == CallKind::Row {
+            let argument = helper.row_parameter().and_then(|own| text.argument_for(&caller.arguments, own));
+            let key = argument.and_then(|argument| evaluator.name(caller.file, argument));
+            return key.filter(NameTemplate::is_specific).unwrap_or_else(|| name.clone());
+        }
         if helper.usage == Usage::Call && parameters.iter().any(|parameter| name.depends_on(&parameter.name))
         {
             return name.substitute(|source| {
@@ -275,49 +396,28 @@ impl Resolver<'_> {
         }
         // The key takes a way that is not visible, such as a field or the parameter of a query.
         let takes_key = helper.is_generic(name) || !name.is_specific() && parameters.is_empty();
-        let mut key = takes_key.then(|| self.likely_key(caller)).flatten();
+        let by_parameter = || {
+            let own =
+                parameters.iter().find(|own| helper.usage == Usage::Call && names::is_key(&own.name))?;
+            evaluator.name(caller.file, text.argument_for(&caller.arguments, own)?)
+        };
+        let likely = || by_parameter().or_else(|| evaluator.likely_name(caller.file, &caller.arguments));
+        let mut key = takes_key.then(likely).flatten();
         match key {
             Some(key) if !name.is_specific() => key,
             _ => name.substitute(|_| key.take()),
         }
     }
 
-    fn likely_key(&self, caller: &Caller) -> Option<NameTemplate> {
-        let (text, evaluator) = (self.codebase.text(caller.file), Evaluator::new(self.codebase));
-        if let Some(named) = text.argument(&caller.arguments, &usual_arguments()[..2]) {
-            return Some(evaluator.expression(caller.file, named));
-        }
-        let arguments = text.split(caller.arguments.clone(), b',').into_iter();
-        let mut values =
-            arguments.map(|argument| text.keyword(&argument).map_or(argument, |(_, value)| value));
-        let value = values.find(|value| {
-            !value.is_empty() && !text.is_context(value) && !names::is_connection(&text.text(value.clone()))
-        })?;
-        Some(evaluator.expression(caller.file, value))
-    }
-
-    /// All calls inside the helpers that a call may reach.
-    fn reached(&self, id: CallId) -> Vec<CallId> {
-        let (mut found, mut next) = (vec![id], 0);
-        while let Some(call) = found.get(next).map(|id| &self.calls[*id]) {
-            let new: Vec<_> = call.reaches.iter().filter(|id| !found.contains(id)).collect();
-            found.extend(new);
-            next += 1;
-        }
-        found.split_off(1)
-    }
-
     /// Selects the sites: the calls outside helpers, and one call for each helper that no site goes through.
-    fn finish(&self) -> SourceLocks {
-        let takes_lock =
-            |id: &CallId| !self.calls[*id].is_release && self.calls[*id].certainty != Certainty::Definition;
-        let is_generic =
-            |call: &Call| call.helper.as_ref().is_some_and(|helper| helper.is_generic(&call.name));
-        let is_outermost = |call: &Call| call.helper.is_none() || !call.is_used && !is_generic(call);
+    /// Returns them and the other calls.
+    fn select_sites(&self, clients: &ProjectClients) -> (Vec<LockSite>, Vec<LockSite>) {
+        let takes_lock = |id: &CallId| !self.calls[*id].is_secondary;
+        let is_outermost = |call: &Call| call.helper.is_none() || !call.is_used && !call.is_generic();
         let all = || (0..self.calls.len()).filter(takes_lock);
         let mut sites: HashMap<_, _> =
             all().filter(|id| is_outermost(&self.calls[*id])).map(|id| (id, None)).collect();
-        let served: HashSet<_> = sites.keys().flat_map(|id| self.reached(*id)).collect();
+        let served: HashSet<_> = sites.keys().flat_map(|id| reached(&self.calls, *id)).collect();
         // The generic helpers of one file are variants of one lock, unless each model has its own keys.
         let family = |call: &Call| {
             let owner = call.helper.as_ref().and_then(|helper| helper.owner.clone());
@@ -326,77 +426,32 @@ impl Resolver<'_> {
         let mut served_families: HashSet<_> = served.iter().map(|id| family(&self.calls[*id])).collect();
         let mut outermost: HashMap<_, _> = HashMap::new();
         for id in all() {
-            outermost.extend(self.chain(id).last().zip(self.calls[id].helper.as_ref()));
+            outermost.extend(chain(&self.calls, id).last().zip(self.calls[id].helper.as_ref()));
         }
         for id in all().filter(|id| !served.contains(id) && self.calls[*id].reaches.is_empty()) {
             let call = &self.calls[id];
             let is_first =
                 |helper: &Helper| self.helpers.get(&(helper.file, helper.function.at)) == Some(&id);
             if call.helper.as_ref().is_some_and(is_first)
-                && (!is_generic(call) || served_families.insert(family(call)))
+                && (!call.is_generic() || served_families.insert(family(call)))
             {
                 sites.entry(id).or_insert_with(|| {
-                    outermost.get(&id).filter(|_| is_generic(call)).map(|helper| helper.name.clone())
+                    outermost.get(&id).filter(|_| call.is_generic()).map(|helper| helper.name.clone())
                 });
             }
         }
-        let mut locks = SourceLocks::default();
+        let describer = Sites::new(self.codebase, &self.calls, clients);
+        let (mut selected, mut internals) = (Vec::new(), Vec::new());
         for id in 0..self.calls.len() {
             match sites.remove(&id) {
                 Some(helper) => {
-                    locks.sites.push(LockSite { helper_without_callers: helper, ..self.site(id) });
+                    selected.push(LockSite { helper_without_callers: helper, ..describer.describe(id) })
                 }
-                None => locks.internals.push(self.site(id)),
+                None => internals.push(describer.describe(id)),
             }
         }
-        locks.sites.sort_by(|one, other| one.place.cmp(&other.place));
-        locks
-    }
-
-    fn reference(&self, id: CallId) -> CallReference {
-        let Call { file, end, label, .. } = &self.calls[id];
-        let function = self.codebase.text(*file).scope(*end).function;
-        CallReference { file: self.codebase.files[*file].name.clone(), label: label.clone(), function }
-    }
-
-    fn site(&self, id: CallId) -> LockSite {
-        let call = &self.calls[id];
-        let (text, own) = (self.codebase.text(call.file), self.reference(id));
-        let reached = self.reached(id);
-        let mut suppressions = text.suppressions(call.end);
-        for inner in reached.iter().map(|id| &self.calls[*id]) {
-            suppressions.0.extend(self.codebase.text(inner.file).suppressions(inner.end).0);
-        }
-        // The innermost call that does not leave the choice of the lock to its caller.
-        let is_generic = |id: &CallId| {
-            let Call { helper, name, .. } = &self.calls[*id];
-            helper.as_ref().is_none_or(|helper| helper.is_generic(name))
-        };
-        let origin = self.chain(id).skip(1).filter(|id| !is_generic(id)).last();
-        let key = if call.name.is_specific() {
-            call.name.shape()
-        } else {
-            let CallReference { file, function, .. } = self.reference(origin.unwrap_or(id));
-            format!(
-                "{file}#{}#{}",
-                function.unwrap_or_default(),
-                self.calls[origin.unwrap_or(id)].name.show().unwrap_or_default()
-            )
-        };
-        LockSite {
-            place: SourceLocation { file: own.file.clone(), line: text.line(call.end), context: None },
-            api: call.api.clone(),
-            wrapper: call.reaches.first().and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),
-            name: call.name.show(),
-            function: own.function.clone(),
-            key,
-            own,
-            helpers: reached.into_iter().map(|id| self.reference(id)).collect(),
-            origin: origin.map(|id| self.reference(id)),
-            helper_without_callers: None,
-            declared_by: None,
-            suppressions,
-        }
+        Sites::identify(&mut selected);
+        (selected, internals)
     }
 }
 

@@ -15,9 +15,10 @@ use serde_json::Map;
 
 use super::{
     lexer::{IN_STRING, SourceText, is_word},
+    mentions::{self, Mention},
     names,
     patterns::{Pattern, Patterns},
-    syntax::{LazyRegex, compile, lossy},
+    syntax::{LazyRegex, compile, is_match, lossy},
 };
 
 /// A match that meets all conditions of its pattern that the file alone can show.
@@ -28,6 +29,8 @@ pub struct Match {
     pub arguments: Range<usize>,
     /// The text of the pattern's group `name`.
     pub(super) captured: Option<String>,
+    /// Whether it is only a possible lock.
+    pub(super) is_possible: bool,
 }
 
 /// A source file with its matches, the most specific patterns first.
@@ -36,6 +39,8 @@ pub struct FileScan {
     pub language: Language,
     pub text: Vec<u8>,
     pub matches: Vec<Match>,
+    /// The calls and definitions whose names suggest a lock.
+    pub(super) mentions: Vec<Mention>,
 }
 
 impl std::fmt::Debug for FileScan {
@@ -72,16 +77,18 @@ pub fn scan(patterns: &Patterns, language: Language, file: &Arc<str>, raw: Vec<u
         |condition: &Option<Regex>, text: &[u8]| condition.as_ref().is_none_or(|own| own.is_match(text));
     let mut occurring = patterns.occurring(language, &raw);
     occurring.retain(|pattern| allows(&pattern.expressions().file, &raw));
-    let mut matches = Vec::new();
-    if !occurring.is_empty() {
+    let candidates = mentions::candidates(language, &raw);
+    let (mut matches, mut mentions) = (Vec::new(), Vec::new());
+    if !occurring.is_empty() || !candidates.is_empty() {
         let text = SourceText::new(language, &raw);
+        mentions = mentions::find(&text, &candidates);
         for pattern in occurring.into_iter().filter(|pattern| allows(&pattern.expressions().file, &text.code))
         {
             let found = pattern.expressions().call.iter().flat_map(|call| call.captures_iter(&text.code));
             matches.extend(found.filter_map(|found| text.matched(pattern, &found, file)));
         }
     }
-    FileScan { name: file.clone(), language, text: raw, matches }
+    FileScan { name: file.clone(), language, text: raw, matches, mentions }
 }
 
 impl SourceText<'_> {
@@ -97,17 +104,16 @@ impl SourceText<'_> {
         let arguments = if definition.sql {
             self.rest_of_statement(end)?
         } else {
-            let is_annotation = self.code[found.start] == b'@' || self.code[..found.start].ends_with(b"@");
+            let is_annotation = self.code[found.start] == b'@'
+                || self.code[..found.start].ends_with(b"@")
+                || pattern.is_configured && self.is_in_annotation(found.start);
             let is_bare_call = is_annotation
                 || definition.job
-                || definition.defines
                 || self.language == Language::Ruby && !self.bare[end..].starts_with(b"::");
             self.argument_list(end).or_else(|| is_bare_call.then_some(end..end))?
         };
         if expressions.arguments.as_ref().is_some_and(|own| !own.is_match(&self.code[arguments.clone()]))
-            || !definition.sql
-                && !definition.job
-                && self.is_declaration(&self.word_before(end)) != definition.defines
+            || !definition.sql && !definition.job && self.is_declaration(&self.word_before(end))
         {
             return None;
         }
@@ -118,8 +124,18 @@ impl SourceText<'_> {
             condition.find(&self.code[code])?;
         }
         let captured = groups.name("name").map(|name| lossy(name.as_bytes()));
-        let found = Match { pattern: pattern.clone(), end, arguments, captured };
-        (!definition.needs_lock_word || self.suggests_exclusion(&found, file)).then_some(found)
+        let mut found =
+            Match { pattern: pattern.clone(), end, arguments, captured, is_possible: definition.possible };
+        if definition.needs_lock_word {
+            let key = self
+                .label(found.arguments.clone(), &definition.name, self.scope(end).start)
+                .unwrap_or_default();
+            if names::is_marker(&key) {
+                return None;
+            }
+            found.is_possible = !self.suggests_exclusion(&found, &key, file);
+        }
+        Some(found)
     }
 
     /// The SQL after `at` up to the end of its statement, across concatenated strings. `None` in an SQL comment,
@@ -136,22 +152,27 @@ impl SourceText<'_> {
     }
 
     /// Whether a key is a lock instead of a cache entry: a name nearby says so, or its writer deletes it.
-    fn suggests_exclusion(&self, found: &Match, file: &str) -> bool {
-        let Match { pattern, end, arguments, .. } = found;
-        let scope = self.scope(*end);
-        let label = self.label(arguments.clone(), &pattern.definition.name, scope.start);
-        let statement = self.text(self.line_start(*end)..arguments.end);
-        let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy().into_owned());
-        let nearby = [&Some(statement), &label, &scope.function, &scope.owner, &stem];
-        nearby.into_iter().flatten().any(|text| names::suggests_exclusion(text))
-            || label.as_deref().is_some_and(names::suggests_work)
+    fn suggests_exclusion(&self, found: &Match, key: &str, file: &str) -> bool {
+        let scope = self.scope(found.end);
+        let statement = self.text(self.line_start(found.end)..found.arguments.end);
+        let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy());
+        let nearby = [
+            Some(&*statement),
+            Some(key),
+            scope.function.as_deref(),
+            scope.owner.as_deref(),
+            stem.as_deref(),
+        ];
+        nearby.into_iter().flatten().any(names::suggests_exclusion)
+            || names::suggests_work(key)
             || self.is_deleted_afterwards(found)
     }
 
-    /// Whether the enclosing function deletes the key of a call, or a function that is named like a release does.
+    /// Whether the enclosing function deletes the key of a call, other than to allow a retry after an error.
     fn is_deleted_afterwards(&self, found: &Match) -> bool {
         static DELETE: LazyRegex =
             LazyLock::new(|| compile(r"(?:\.|->|::)(?i:del|delete|unlink|forget|KeyDelete(?:Async)?)\b"));
+        static ON_ERROR: LazyRegex = LazyLock::new(|| compile(r"\A\s*(?:except|rescue|catch)\b|err != nil"));
         let choices = &found.pattern.definition.name;
         let Some(key) = self.argument(&found.arguments, choices) else { return false };
         let own = self.scope(found.end).start;
@@ -161,7 +182,9 @@ impl SourceText<'_> {
             let deleted = self.argument_list(at).and_then(|list| self.argument(&list, choices));
             deleted.is_some_and(|deleted| self.code[deleted] == self.code[key.clone()]) && {
                 let scope = self.scope(at);
-                scope.start == own || scope.function.is_none_or(|name| names::is_ending(&name))
+                let block = self.enclosing_lines(at).nth(1);
+                (scope.start == own || scope.function.is_none())
+                    && !block.is_some_and(|line| is_match(&ON_ERROR, &self.bare[line]))
             }
         })
     }

@@ -1,45 +1,23 @@
-//! A call that takes a lock: its identity, its finding and its declaration.
+//! A call that takes a lock, and its findings.
 
-use std::{path::Path, sync::Arc};
+use std::{sync::Arc, time::Duration};
 
 use fencedlock_catalog::{
     findings::{
         AuditFinding, catalogue as rule,
-        object::{ObjectId, SourceLocation, annotations},
+        object::{ObjectId, SourceLocation},
         suppress::Suppression,
     },
-    systems::{Risk, SourcePattern},
+    systems::Language,
 };
-use fencedlock_core::api::TokenKind;
-use serde_json::Value;
 
-use super::advice::StoreClients;
-
-/// The library and store behind a call.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LockApi {
-    pub library: Arc<str>,
-    /// The store of the lock, such as `Redis`.
-    pub store: Arc<str>,
-    pub token: TokenKind,
-    pub risk: Risk,
-}
-
-impl LockApi {
-    pub fn new(library: &str, pattern: &SourcePattern) -> Self {
-        Self {
-            library: library.into(),
-            store: pattern.lock.as_str().into(),
-            token: pattern.token.unwrap_or(TokenKind::None),
-            risk: pattern.risk.unwrap_or_else(|| Risk::of_store(&pattern.lock)),
-        }
-    }
-
-    /// The steps that fence a critical lock of this kind.
-    pub(crate) fn how_to_fence(&self, stores: StoreClients) -> String {
-        stores.how_to_fence(&self.store, self.token, self.risk)
-    }
-}
+use super::{
+    api::LockApi,
+    clients::{ProjectClients, StoreClients},
+    fencing::Fenceable,
+    identity::Subject,
+    possible::PossibleLock,
+};
 
 /// The locks in a repository's source code.
 #[derive(Debug, Default)]
@@ -48,10 +26,12 @@ pub struct SourceLocks {
     pub sites: Vec<LockSite>,
     /// The calls inside helpers, and releases. Baselines of earlier releases list them.
     pub internals: Vec<LockSite>,
-    pub(crate) stores: StoreClients,
+    /// The possible locks, the most likely first.
+    pub possible: Vec<PossibleLock>,
+    pub clients: ProjectClients,
 }
 
-/// Identifies a call in annotations and baselines. Line numbers change too often.
+/// Identifies a call in the annotations, baselines and SARIF fingerprints of earlier releases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CallReference {
     pub file: Arc<str>,
@@ -72,15 +52,22 @@ impl std::fmt::Display for CallReference {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockSite {
     pub place: SourceLocation,
+    pub language: Language,
     pub api: LockApi,
+    /// The identity of its lock, such as `Redis:order:{}`. All sites of a lock have the same one.
+    pub id: String,
+    pub(super) subject: Subject,
     /// The project's function through which the library is called.
     pub wrapper: Option<String>,
     /// The lock's name, with the parts that are only known at run time in braces.
     pub name: Option<String>,
     /// The enclosing function.
     pub function: Option<String>,
-    /// Equal for the sites that take the same lock in one store.
-    pub key: String,
+    /// The time after which the lock expires, if the code shows it.
+    pub expiry: Option<Duration>,
+    /// The reason why the lock excludes nobody, with the fix.
+    pub fault: Option<String>,
+    pub clients: StoreClients,
     pub own: CallReference,
     /// The calls inside the helpers that it goes through.
     pub helpers: Vec<CallReference>,
@@ -95,9 +82,24 @@ pub struct LockSite {
 }
 
 impl LockSite {
-    /// Identifies the site in an annotation and a baseline: `FILE#NAME`.
-    pub fn reference(&self) -> String {
-        self.own.to_string()
+    /// Whether the lock's name identifies it. Otherwise the function that takes it does.
+    pub const fn has_name(&self) -> bool {
+        matches!(self.subject, Subject::Name(_))
+    }
+
+    /// The identity as the table shows it: the name with its variables, or `@` and the function.
+    pub(crate) fn title(&self) -> &str {
+        let function = || self.id.find('@').map_or(&*self.id, |at| &self.id[at..]);
+        self.name.as_deref().filter(|_| self.has_name()).unwrap_or_else(function)
+    }
+
+    pub fn fenceable(&self) -> Fenceable {
+        Fenceable::in_source(Some(self.language), self.clients, Some(&self.api), None)
+    }
+
+    /// The steps that fence the lock, if it is critical.
+    pub(crate) fn how_to_fence(&self) -> String {
+        self.fenceable().advice(self.api.token)
     }
 
     /// The library, and the wrapper through which it is called.
@@ -109,54 +111,26 @@ impl LockSite {
     }
 
     /// The finding that reports the site as undeclared.
-    pub fn finding(&self, stores: StoreClients) -> AuditFinding {
+    pub fn finding(&self) -> AuditFinding {
+        let message = format!(
+            "{} ({}), and no FencedLock declares it. Declare it (--scaffold generates the manifest) and choose its \
+             class. If it is critical, {}",
+            self.action(),
+            self.library(),
+            self.how_to_fence()
+        );
+        rule::UNCLASSIFIED_SOURCE_LOCK.finds(&self.id, message)
+    }
+
+    /// The finding for a lock that excludes nobody, declared or not.
+    pub(crate) fn fault_finding(&self) -> Option<AuditFinding> {
+        let message = format!("{}, which excludes nobody, because {}", self.action(), self.fault.as_ref()?);
+        Some(rule::LOCK_EXCLUDES_NOBODY.finds(&self.id, message))
+    }
+
+    fn action(&self) -> String {
         let lock =
             self.name.as_ref().map_or_else(|| "a lock".to_owned(), |name| format!("the lock {name:?}"));
-        let message = format!(
-            "{} takes {lock} ({}), and no FencedLock declares it. Declare it (--scaffold generates the \
-             manifest) and choose its class. If it is critical, {}",
-            self.function.as_deref().unwrap_or("this call"),
-            self.library(),
-            self.api.how_to_fence(stores)
-        );
-        rule::UNCLASSIFIED_SOURCE_LOCK.finds(self.reference(), message)
-    }
-}
-
-/// The sites that a FencedLock declares, with its annotation or its Lease.
-#[derive(Clone, Debug)]
-pub struct SiteDeclaration {
-    pub lock: ObjectId,
-    references: String,
-    lease: Option<String>,
-}
-
-impl SiteDeclaration {
-    /// A comma-separated list of `FILE`, `FILE#NAME` or `#NAME`. `NAME` is the lock's or the function's.
-    pub const ANNOTATION: &'static str = "fencedlock.dev/sources";
-
-    pub fn read(lock: &ObjectId, value: &Value) -> Option<Self> {
-        let references = annotations(value).and_then(|all| all.get(Self::ANNOTATION)?.as_str());
-        let lease = value.pointer("/spec/coordinator/lease/name").and_then(Value::as_str).map(str::to_owned);
-        (references.is_some() || lease.is_some()).then(|| Self {
-            lock: lock.clone(),
-            references: references.unwrap_or_default().to_owned(),
-            lease,
-        })
-    }
-
-    pub(crate) fn declares(&self, site: &LockSite) -> bool {
-        let is_listed = |reference: &str| {
-            let (file, name) =
-                reference.split_once('#').map_or((reference, None), |(file, name)| (file, Some(name)));
-            [&site.own].into_iter().chain(&site.origin).any(|call| {
-                let names = [&site.name, &call.label, &call.function];
-                // A suffix matches, so that the result does not depend on the audit's working directory.
-                Path::new(&*call.file).ends_with(file.trim_start_matches("./"))
-                    && name.is_none_or(|name| names.into_iter().flatten().any(|own| own == name))
-            })
-        };
-        &*site.api.store == "Lease" && site.name.is_some() && site.name == self.lease
-            || self.references.split(',').map(str::trim).filter(|entry| !entry.is_empty()).any(is_listed)
+        format!("{} takes {lock}", self.function.as_deref().unwrap_or("this call"))
     }
 }

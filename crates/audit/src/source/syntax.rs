@@ -195,31 +195,59 @@ impl SourceText<'_> {
         if self.language.is_queries() {
             return CodeScope { function: self.query_name(at), ..CodeScope::default() };
         }
-        let mut scope = CodeScope::default();
-        let mut depth = usize::MAX;
-        let mut end = self.line_end(at);
-        while scope.owner.is_none() && depth > 0 && at.saturating_sub(end) < MAX_DISTANCE {
-            let start = self.line_start(end);
-            let line = &self.bare[start..end];
-            let content = line.trim_ascii_start();
-            let indentation = line.len() - content.len();
-            // A closing bracket or an opening brace continues a signature that began on an earlier line.
-            if content.first().is_some_and(|first| ![IN_STRING, b')', b'}', b'{'].contains(first))
-                && indentation < depth
-            {
-                depth = indentation;
-                let defined = self.defined_function(start..end);
+        let mut scope = CodeScope { start: self.line_start(at), ..CodeScope::default() };
+        for line in self.enclosing_lines(at) {
+            // A search of the function's body takes time for each call in it.
+            if at.saturating_sub(line.end) < MAX_DISTANCE {
+                let defined = self.defined_function(line.clone());
                 if scope.function.is_none() {
-                    (scope.function, scope.start) = (defined.clone().map(|name| self.text(name)), start);
+                    (scope.function, scope.start) = (defined.clone().map(|name| self.text(name)), line.start);
                 }
                 scope.definitions.extend(defined);
-                scope.owner = first_group(&OWNER, line, start).map(|name| self.text(name));
-                scope.owner_line = start..end;
             }
-            let Some(previous) = start.checked_sub(1) else { break };
-            end = previous;
+            scope.owner =
+                first_group(&OWNER, &self.bare[line.clone()], line.start).map(|name| self.text(name));
+            scope.owner_line = line;
+            if scope.owner.is_some() {
+                break;
+            }
         }
         scope
+    }
+
+    /// Whether the name at `at` is in an annotation, a decorator or an attribute.
+    pub(super) fn is_in_annotation(&self, at: usize) -> bool {
+        match self.bare[self.line_start(at)..at].trim_ascii_start() {
+            [b'@', ..] => self.language != Language::Ruby,
+            [b'[', ..] => self.language == Language::CSharp,
+            [b'#', b'[', ..] => true,
+            _ => false,
+        }
+    }
+
+    /// The function that contains the code at `at`, or that an annotation there belongs to.
+    pub(super) fn function_name(&self, at: usize) -> Option<String> {
+        const MAX_LINES: usize = 16;
+        let next = |line: &Range<usize>| {
+            (line.end < self.raw.len()).then(|| line.end + 1..self.line_end(line.end + 1))
+        };
+        let annotated = self.is_in_annotation(at).then(|| {
+            let lines = std::iter::successors(Some(self.line_start(at)..self.line_end(at)), next);
+            lines.take(MAX_LINES).find_map(|line| self.defined_function(line))
+        });
+        annotated.flatten().map(|name| self.text(name)).or_else(|| self.scope(at).function)
+    }
+
+    /// The variable or field that receives the result of the call at `at`.
+    pub(super) fn assigned_name(&self, at: usize) -> Option<String> {
+        static TARGET: LazyRegex = LazyLock::new(|| {
+            compile(r"(\w+)(?:, \w+)*(?:[?!]?: *[\w.<>\[\] |?]+?)? *(?::|\|\||\?\?)?=(?:[^=>]|\z)")
+        });
+        let start = self.line_start(at);
+        // The value can begin on the next line.
+        let is_continued = self.bare[start.saturating_sub(8)..start].trim_ascii_end().ends_with(b"=");
+        let start = if is_continued { self.line_start(start - 1) } else { start };
+        first_group(&TARGET, &self.bare[start..at], start).map(|name| self.text(name))
     }
 
     /// The code in a range, with its strings.

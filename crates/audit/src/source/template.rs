@@ -4,11 +4,13 @@ use std::fmt::Write;
 
 use fencedlock_core::util::text::shorten;
 
-use super::{label::tidy, lexer::is_word};
+use super::{label::tidy, lexer::is_word, names};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     Text(String),
+    /// A constant whose value is not known, such as the member of an enumeration.
+    Constant(String),
     Variable {
         /// The name in reports.
         shown: String,
@@ -25,7 +27,7 @@ fn is_constant(expression: &str) -> bool {
     let mut segments = expression.rsplit(['.', ':']).filter(|segment| !segment.is_empty());
     let is_capitalized = |word: &str| word.starts_with(|c: char| c.is_ascii_uppercase());
     let last = segments.next().unwrap_or_default();
-    last.bytes().all(is_word)
+    expression.bytes().all(|byte| is_word(byte) || b".:\\".contains(&byte))
         && is_capitalized(last)
         && (last.len() > 2 && !last.contains(char::is_lowercase)
             || segments.next().is_some_and(is_capitalized))
@@ -40,7 +42,17 @@ impl NameTemplate {
         Self(vec![Part::Text(text.into())])
     }
 
+    /// An expression whose value is not known.
     pub(crate) fn variable(expression: &str) -> Self {
+        if is_constant(expression) {
+            Self(vec![Part::Constant(expression.to_owned())])
+        } else {
+            Self::at_run_time(expression)
+        }
+    }
+
+    /// An expression whose value is only known at run time, even if it is written like a constant.
+    pub(super) fn at_run_time(expression: &str) -> Self {
         let shown = shorten(&expression.replace('$', ""), 40);
         Self(vec![Part::Variable { shown, source: expression.to_owned() }])
     }
@@ -48,8 +60,8 @@ impl NameTemplate {
     /// The code of each variable part.
     pub(super) fn sources(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter_map(|part| match part {
-            Part::Variable { source, shown } if !is_constant(shown) => Some(source.as_str()),
-            _ => None,
+            Part::Variable { source, .. } => Some(source.as_str()),
+            Part::Text(_) | Part::Constant(_) => None,
         })
     }
 
@@ -61,8 +73,26 @@ impl NameTemplate {
     pub(super) fn is_specific(&self) -> bool {
         self.0.iter().any(|part| match part {
             Part::Text(text) => text.contains(char::is_alphanumeric),
-            Part::Variable { shown, .. } => is_constant(shown),
+            Part::Constant(_) => true,
+            Part::Variable { .. } => false,
         })
+    }
+
+    /// Whether it has text with a letter, unlike a number.
+    pub(super) fn has_words(&self) -> bool {
+        self.0.iter().any(|part| matches!(part, Part::Text(text) if text.contains(char::is_alphabetic)))
+    }
+
+    /// Whether it identifies a lock. Any lock can be named `lock:{key}`.
+    pub(super) fn is_resolved(&self) -> bool {
+        let is_own = |part: &Part| match part {
+            Part::Text(text) => {
+                !text.is_ascii() || names::words(text).iter().any(|word| !names::mentions_lock(word))
+            }
+            Part::Constant(_) => true,
+            Part::Variable { .. } => false,
+        };
+        self.is_specific() && (self.sources().next().is_none() || self.0.iter().any(is_own))
     }
 
     /// Replaces each variable part for which `value` has a result. A value that is not specific only replaces the
@@ -70,7 +100,7 @@ impl NameTemplate {
     pub(super) fn substitute(&self, mut value: impl FnMut(&str) -> Option<Self>) -> Self {
         let is_specific = self.is_specific();
         let replace = |part: &Part| match part {
-            Part::Variable { shown, source } if !is_constant(shown) => match value(source) {
+            Part::Variable { shown, source } => match value(source) {
                 Some(value) if value.is_specific() || !is_specific => value.0,
                 value => {
                     let source = value.unwrap_or_default().sources().collect::<Vec<_>>().join(" ");
@@ -114,23 +144,23 @@ impl NameTemplate {
 
     /// The name in reports, or `None` if nothing is known.
     pub(super) fn show(&self) -> Option<String> {
-        Some(tidy(&self.render(|_| true))).filter(|name| !name.is_empty())
+        Some(tidy(&self.render(true))).filter(|name| !name.is_empty())
     }
 
     /// The name without the names of its variables. Calls with the same shape take the same lock.
     pub(super) fn shape(&self) -> String {
-        self.render(is_constant)
+        self.render(false)
     }
 
-    fn render(&self, is_shown: impl Fn(&str) -> bool) -> String {
+    fn render(&self, with_variables: bool) -> String {
         let mut name = String::new();
         for part in &self.0 {
             // Writing to a String cannot fail.
             let _ = match part {
                 Part::Text(text) => write!(name, "{text}"),
-                Part::Variable { shown, .. } => {
-                    write!(name, "{{{}}}", if is_shown(shown) { shown } else { "" })
-                }
+                Part::Constant(shown) => write!(name, "{{{shown}}}"),
+                Part::Variable { shown, .. } if with_variables => write!(name, "{{{shown}}}"),
+                Part::Variable { .. } => write!(name, "{{}}"),
             };
         }
         name

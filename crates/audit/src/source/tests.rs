@@ -14,7 +14,7 @@ fn sites(files: &[(&str, &str)]) -> Vec<LockSite> {
         }
         other => panic!("{file}: {other:?}"),
     };
-    resolve(&files.iter().map(scan).collect::<Vec<_>>()).sites
+    resolve(&files.iter().map(scan).collect::<Vec<_>>(), &[], &PATTERNS).sites
 }
 
 fn found(files: &[(&str, &str)]) -> Vec<String> {
@@ -25,25 +25,19 @@ fn found(files: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn tests_and_vendored_code_are_skipped() {
+fn folders_of_tests_and_vendored_code_are_skipped() {
     for path in [
         "src/test/java/Jobs.java",
-        "pkg/jobs_test.go",
-        "app/test_jobs.py",
         "spec/job.rb",
-        "web/jobs.spec.ts",
-        "src/JobsTest.kt",
         "vendor/x/jobs.go",
         "web/node_modules/x/index.js",
-        "src/tests.rs",
         "src/integrationTest/Jobs.kt",
         "src/test-utils/locks.ts",
-        "src/TestSupport.java",
         "README.md",
     ] {
         assert_eq!(classify(Path::new(path)), None, "{path}");
     }
-    for path in ["src/latest/contest.py", "lib/tasks/import.rake", "src/Attest.java"] {
+    for path in ["src/latest/contest.py", "lib/tasks/import.rake", "src/Attest.java", "ab-test/a.ts"] {
         assert!(matches!(classify(Path::new(path)), Some(SourceKind::Supported(_))), "{path}");
     }
     assert_eq!(classify(Path::new("Jobs.scala")), Some(SourceKind::Unsupported("Scala")));
@@ -97,7 +91,7 @@ fn names_follow_constants_and_local_variables() {
                 id) {\n    String key = PREFIX + id;\n    redisson.getLock(key);\n  }\n}";
     let site = &sites(&[("A.java", java)])[0];
     assert_eq!((site.name.as_deref(), site.function.as_deref()), (Some("order:{id}"), Some("pay")));
-    assert_eq!(site.reference(), "A.java#order:{id}");
+    assert_eq!((&*site.id, &*site.own.to_string()), ("Redis:order:{}", "A.java#order:{id}"));
     let python = "def a():\n    key = 'other'\ndef b(key):\n    redis.lock(key)";
     assert_eq!(found(&[("a.py", python)]), ["a.py:4 {key}"]);
 }
@@ -229,7 +223,7 @@ fn function_that_runs_a_loader_under_its_callers_key_is_a_helper() {
 fn go_function_is_a_helper_if_it_returns_with_the_lock_held() {
     let first = |signature: &str, cleanup: &str| {
         let code = format!(
-            "func {signature} {{\n\tl := locks.NewLocker(\"a\", time.Minute)\n\t{cleanup}\n}}\nfunc sweep() {{\n\t{}()\n}}",
+            "func {signature} {{\n\tl := redsync.NewMutex(\"a\")\n\t{cleanup}\n}}\nfunc sweep() {{\n\t{}()\n}}",
             signature.split('(').next().unwrap()
         );
         sites(&[("jobs.go", &code)])[0].function.clone().unwrap()

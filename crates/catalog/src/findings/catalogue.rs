@@ -102,6 +102,10 @@ rules! {
         "a workload elects a leader or takes a lock, and no FencedLock declares it"
     UNCLASSIFIED_SOURCE_LOCK: Warning "unclassified-source-lock"
         "source code takes a distributed lock, and no FencedLock declares it"
+    AMBIGUOUS_LOCK_ENTRY: Warning "ambiguous-lock-entry"
+        "an entry of a baseline or of the sources annotation matches several locks, so it counts for none"
+    LOCK_EXCLUDES_NOBODY: Warning "lock-excludes-nobody"
+        "a lock is local to each process or has a random name, so every worker acquires it"
     SESSION_LOCK_BEHIND_POOLER: Warning "session-lock-behind-pooler"
         "a workload takes session locks through a pooler in transaction mode, so they exclude nobody"
     WORKLOADS_SHARE_LEASE: Warning "workloads-share-lease"
@@ -158,6 +162,7 @@ pub fn cannot_be_suppressed(rule: &Rule) -> bool {
         &RISK_ACCEPTANCE_EXPIRED,
         &SUPPRESSION_INVALID,
         &ORPHANED_GUARD,
+        &AMBIGUOUS_LOCK_ENTRY,
     ]
     .contains(&rule)
 }

@@ -159,6 +159,8 @@ pub struct SystemLock {
     pub namespace: Option<ResolvedName>,
     /// A description of the matched signs, excluding those that only identify the application.
     pub signs: Option<String>,
+    /// Whether the container's image identifies the application, which is therefore another project's.
+    pub has_known_image: bool,
     /// Whether the lock is acquired without a flag that enables it.
     pub by_default: bool,
     pub token: TokenKind,

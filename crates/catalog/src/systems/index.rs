@@ -262,6 +262,7 @@ fn resolve_lock(
         name: first(name),
         namespace: first(namespace),
         signs: (!descriptions.is_empty()).then(|| descriptions.join(", ")),
+        has_known_image: line.iter().any(|part| part.is_image),
         by_default: entry.default,
         token: entry.token.unwrap_or(TokenKind::None),
         qualifier: if line.iter().all(|part| !view.is_certain(part.sign)) {

@@ -42,7 +42,7 @@ impl Language {
     }
 }
 
-/// The way in which a holder can lose its lock, from the most dangerous to the least.
+/// The way in which a holder can lose its lock.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize, schemars::JsonSchema,
 )]
@@ -108,21 +108,28 @@ pub struct SourcePattern {
     pub receiver: Option<String>,
     /// A regular expression that must match in the enclosing function.
     pub function: Option<String>,
-    /// Whether `call` matches the definition of a project's own lock function, whose callers take the lock.
+    /// Whether a match is only a possible lock, until the project confirms it.
     #[serde(default)]
-    pub defines: bool,
+    pub possible: bool,
     /// Whether the match is an option of a job. It needs no arguments, and the lock is named after the job.
     #[serde(default)]
     pub job: bool,
     /// Whether the call is in a string of SQL instead of in code.
     #[serde(default)]
     pub sql: bool,
-    /// Whether the statement, key, function, type or file must have a word such as `lock` in its name.
+    /// Whether the statement, key, function, type or file must have a word such as `lock` in its name. Otherwise
+    /// the match is a possible lock.
     #[serde(default)]
     pub needs_lock_word: bool,
     /// The arguments that may hold the lock's name. The first that is present applies.
     #[serde(default)]
     pub name: Vec<Argument>,
+    /// The arguments that may hold the lock's expiry, in seconds unless the code names a unit.
+    #[serde(default)]
+    pub seconds: Vec<Argument>,
+    /// Like `seconds`, for milliseconds.
+    #[serde(default)]
+    pub milliseconds: Vec<Argument>,
     /// The store of the lock.
     pub lock: String,
     pub token: Option<TokenKind>,

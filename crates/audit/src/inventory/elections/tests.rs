@@ -7,11 +7,10 @@ use serde_json::{Value, json};
 use crate::{
     assess::{input::AuditInput, lookup::AuditOptions, read, verdicts::Assessment},
     inventory::{DetectedLock, Inventory, LockMechanism, scaffold},
-    source::StoreClients,
 };
 
 fn manifests(detected: &[DetectedLock]) -> String {
-    scaffold::manifests(detected, &Inventory::default(), &[], StoreClients::default(), "")
+    scaffold::manifests(detected, &Inventory::default(), &[], "")
 }
 
 fn rules(container: &Value, more: &[Value]) -> Vec<&'static str> {

@@ -5,6 +5,7 @@ source:
 - languages: [Python]
   call: '\bcache\.add\('
   name: [1]
+  seconds: [timeout, 3]
   lock: cache
   needsLockWord: true
   likely: true

@@ -5,6 +5,7 @@ source:
 - languages: [Php]
   call: '(?:\bCache::(?:(?:store|driver)\([^()]*\)\s*->)?|\bcache\(\)\s*->)(?:lock|withoutOverlapping)\('
   name: [name, 1]
+  seconds: [seconds, 2]
   lock: cache
   token: RandomOwnerId
 - languages: [Php]
@@ -12,11 +13,13 @@ source:
   receiver: '(?i)cache|LockProvider'
   arguments: '\S'
   name: [name, 1]
+  seconds: [seconds, 2]
   lock: cache
   token: RandomOwnerId
 - languages: [Php]
   call: '(?i:cache)(?:::|->)add\('
   name: [key, 1]
+  seconds: [ttl, 3]
   lock: cache
   needsLockWord: true
   likely: true

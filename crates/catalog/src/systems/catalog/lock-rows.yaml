@@ -29,14 +29,22 @@ source:
   function: '(?i)\b(?:locked_?(?:by|at|until|till)|unlock_?at|reserved_?(?:by|at|until)|lock_?(?:until|owner|holder|expir\w*|time\w*)|leased?_?(?:by|at|until|owner|holder|expir\w*)|claimed_?(?:by|at|until))(?:__lte?\b|\W{0,12}(?:<[^>]|lte?\b|LessThan))'
   lock: row
   risk: Expires
-# One statement reads the row, one marks it, and one clears the mark when the work ends.
-- call: '(?:\.|->)(?i:update(?:_?(?:all|one|columns?))?)(?:Async)?\b'
-  file: '(?i)(?:locked|claimed)_?(?:by|at)'
-  arguments: '(?i)\b(?:locked|claimed)_?(?:by|at)\W*?(?:=>|[=:,])\s*(?:[^nu\s>]|now|new)'
-  function: '(?is)\b(?:finally|ensure|defer)\b.*(?:locked|claimed)_?(?:by|at)'
+# A row that is claimed in several statements looks like any other that records a lock, such as a user's.
+- call: '(?i)\bupdate\s+\\?["`\[]?(?<name>[\w.]+)'
+  file: '(?i)(?:locked_?(?:by|at|until)|lock_?(?:until|owner|holder|expir\w*)|leased?_?(?:by|until|owner|holder|expir\w*)|claimed_?(?:by|until))'
+  arguments: '(?is)\bset\b.*\b(?:locked_?(?:by|at|until)|lock_?(?:until|owner|holder|expir\w*)|leased?_?(?:by|until|owner|holder|expir\w*)|claimed_?(?:by|until))\W*=\s*(?:[^n\s]|n[^u])'
+  sql: true
+  lock: SQL
+  possible: true
+- call: '(?i)\binsert\s+(?:\w+\s+){0,2}into\s+\\?["`\[]?(?<name>(?:\w+[._])?(?:locks?|leases?|leader)\b)'
+  sql: true
+  lock: SQL
+  possible: true
+- call: '(?:\.|->)(?i:updates?(?:_?(?:all|one|many|columns?))?|find_?one_?and_?update|ExecuteUpdate)(?:Async)?\b'
+  file: '(?i)(?:locked_?(?:by|at|until)|lock_?(?:until|owner|holder|expir\w*)|leased?_?(?:by|until|owner|holder|expir\w*)|claimed_?(?:by|until))'
+  arguments: '(?i)\b(?:locked_?(?:by|at|until)|lock_?(?:until|owner|holder|expir\w*)|leased?_?(?:by|until|owner|holder|expir\w*)|claimed_?(?:by|until))\W*?(?:=>|[=:,])\s*(?:[^nu\s>]|now|new)'
   lock: row
-  risk: Unknown
-  likely: true
+  possible: true
 examples:
 - finds: ["1: SQL jobs", "2: SQL mails"]
   file: queues.sql
@@ -44,22 +52,6 @@ examples:
     UPDATE jobs SET unlock_at = now() + $1 WHERE id IN (SELECT id FROM jobs WHERE unlock_at <= now());
     UPDATE mails SET claimed_by = $1 WHERE id = (SELECT id FROM mails WHERE claimed_by IS NULL FOR UPDATE SKIP LOCKED);
     UPDATE mails SET sent = true WHERE id = (SELECT id FROM mails FOR UPDATE SKIP LOCKED);
-- finds: ["3: row ?"]
-  file: import.js
-  code: |
-    async function importFeed(feed) {
-      if (feed.lockedAt) return;
-      await feed.update({ lockedAt: new Date() });
-      try {
-        await read(feed);
-      } finally {
-        await feed.update({ lockedAt: null });
-      }
-    }
-
-    async function ban(user) {
-      await user.update({ lockedAt: new Date() });
-    }
 - finds: ["1: SQL jobs", "3: SQL app_locks"]
   file: claims.sql
   code: |

@@ -5,11 +5,13 @@ source:
 - languages: [Java]
   call: '@Lock4j\b'
   name: [name, keys]
+  milliseconds: [expire]
   lock: Redis
   token: RandomOwnerId
 - languages: [Java]
   call: '\blockTemplate\.lock\('
   name: [1]
+  milliseconds: [2]
   lock: Redis
   token: RandomOwnerId
 examples:

@@ -6,6 +6,7 @@ source:
 - languages: [Ruby]
   call: '\bRedis(?:::)?(?:Mutex|Semaphore|Lock)\.(?:new|with_lock|lock|acquire)\b'
   name: [key, 1]
+  seconds: [expire]
   lock: Redis
 examples:
 - finds: ["1: Redis sweep"]

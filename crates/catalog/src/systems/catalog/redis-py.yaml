@@ -17,6 +17,7 @@ source:
   file: '(?i)redis|valkey|cache'
   arguments: '\S'
   name: [name, key, 1]
+  seconds: [timeout, 2]
   lock: Redis
   token: RandomOwnerId
 - languages: [Python]
@@ -24,6 +25,7 @@ source:
   file: '(?i)redis|valkey'
   arguments: '\S'
   name: [name, 1]
+  seconds: [timeout, 2]
   lock: Redis
   token: RandomOwnerId
 - languages: [Python]
@@ -31,6 +33,7 @@ source:
   file: 'redis(?:\.asyncio)?\.lock\b|\bredis_lock\b|\bsherlock\b'
   arguments: '\S'
   name: [name, 2]
+  seconds: [timeout, expire, 3]
   lock: Redis
   token: RandomOwnerId
 - languages: [Python]
@@ -38,6 +41,7 @@ source:
   receiver: '(?i)redis|valkey|\bcaches?\b'
   arguments: '\S'
   name: [name, key, 1]
+  seconds: [timeout, 2]
   lock: Redis
   token: RandomOwnerId
 examples:

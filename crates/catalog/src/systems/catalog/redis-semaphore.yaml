@@ -6,6 +6,7 @@ source:
   call: '\bnew (?:Redlock)?Mutex\('
   file: 'redis-semaphore'
   name: [2]
+  milliseconds: [lockTimeout]
   lock: Redis
   token: RandomOwnerId
 examples:

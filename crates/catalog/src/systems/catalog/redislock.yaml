@@ -6,6 +6,7 @@ source:
   call: '\.Obtain\('
   file: 'redislock'
   name: [1]
+  seconds: [2]
   lock: Redis
   token: RandomOwnerId
 - languages: [Go]
@@ -13,6 +14,7 @@ source:
   receiver: 'redislock\.'
   arguments: '\S'
   name: [1]
+  seconds: [2]
   lock: Redis
   token: RandomOwnerId
 examples:

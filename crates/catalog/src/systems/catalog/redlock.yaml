@@ -8,12 +8,14 @@ source:
   file: '(?i)redlock'
   arguments: '\S'
   name: [1]
+  milliseconds: [2]
   lock: Redis
   token: RandomOwnerId
 - languages: [Python]
   call: '\b(?:AIO)?Red[lL]ock\('
   arguments: '\b(?:key|resource)\s*='
   name: [key, resource]
+  milliseconds: [ttl]
   lock: Redis
   token: RandomOwnerId
 - languages: [Python, Ruby]
@@ -21,6 +23,7 @@ source:
   file: 'Red[lL]ock|aioredlock'
   arguments: '\S'
   name: [1]
+  milliseconds: [2]
   lock: Redis
   token: RandomOwnerId
 - languages: [Rust]
@@ -28,6 +31,7 @@ source:
   file: '\b(?:rslock|redlock)\b'
   arguments: ','
   name: [1]
+  milliseconds: [2]
   lock: Redis
   token: RandomOwnerId
 - languages: [JavaScript, Python, Ruby]
@@ -35,12 +39,14 @@ source:
   receiver: 'Red[lL]ock|Aioredlock'
   arguments: '\A\s*(?:[^=,]|\[.*\])+(?:,|\z)'
   name: [1]
+  milliseconds: [2]
   lock: Redis
   token: RandomOwnerId
 - languages: [CSharp]
   call: '\.CreateLock(?:Async)?\('
   receiver: '(?i)RedLock|IDistributedLockFactory'
   name: [resource, 1]
+  seconds: [expiryTime, 2]
   lock: Redis
   token: RandomOwnerId
 examples:

@@ -17,11 +17,13 @@ source:
 - languages: [Java]
   call: '@(?:\w+\.)*SchedulerLock\b'
   name: [name]
+  milliseconds: [lockAtMostFor]
   lock: ShedLock
 - languages: [Java]
   call: '\bLockConfiguration\('
   file: 'shedlock'
   name: [2]
+  milliseconds: [3]
   lock: ShedLock
 examples:
 - finds: ["Deployment mailer: ShedLock ?"]

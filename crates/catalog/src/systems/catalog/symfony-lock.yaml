@@ -5,6 +5,7 @@ source:
 - languages: [Php]
   call: '->createLock(?:FromKey)?\('
   name: [resource, 1]
+  seconds: [ttl, 2]
   lock: unknown
   risk: Expires
 - languages: [Php]

@@ -68,6 +68,18 @@ source:
   name: [key, 1]
   job: true
   lock: cache
+# Depending on its settings, such a job is unique only while it waits.
+- languages: [Ruby]
+  call: '\bsidekiq_options\b'
+  file: '\b(?:lock|unique):\s*:'
+  job: true
+  lock: Redis
+  possible: true
+- languages: [Go]
+  call: '\bUniqueOpts\{|\basynq\.Unique\('
+  job: true
+  lock: unknown
+  possible: true
 examples:
 - finds: ["1: Redis ?", "2: Redis ?", "3: SQL ?"]
   file: job.rb

@@ -1,0 +1,57 @@
+//! What the report needs to know about the workloads behind detected locks.
+
+use std::collections::{HashMap, HashSet};
+
+use fencedlock_catalog::findings::{
+    catalogue as rule,
+    object::{LocatedFinding, ObjectId},
+};
+use serde_json::Value;
+
+use crate::source::GuardedDatabase;
+
+#[derive(Debug, Default)]
+pub(crate) struct WorkloadTraits {
+    /// The workloads that run another project's controller, with its name.
+    pub(crate) controllers: HashMap<ObjectId, &'static str>,
+    /// The singletons whose settings name a database with a guard.
+    pub(crate) databases: HashMap<ObjectId, GuardedDatabase>,
+    /// The workloads and containers whose election is switched off.
+    pub(super) disabled_elections: HashSet<(ObjectId, String)>,
+}
+
+impl WorkloadTraits {
+    pub(crate) fn extend(&mut self, other: Self) {
+        self.controllers.extend(other.controllers);
+        self.databases.extend(other.databases);
+        self.disabled_elections.extend(other.disabled_elections);
+    }
+
+    /// Whether a finding reports replicas whose election is switched off.
+    pub(crate) fn is_disabled_election(&self, found: &LocatedFinding) -> bool {
+        *found.finding.rule == rule::RUNS_MORE_THAN_ONCE
+            && self.disabled_elections.contains(&(found.object.clone(), found.finding.about.clone()))
+    }
+}
+
+/// The database to which the containers of a pod connect. A database server itself is no such client.
+pub(super) fn database_of(pod: &Value, is_long_running: bool) -> Option<GuardedDatabase> {
+    const POSTGRES: &[&str] = &["postgres", "pghost", "psql"];
+    const MYSQL: &[&str] = &["mysql", "mariadb"];
+    let has = |text: &str, words: &[&str]| words.iter().any(|word| text.contains(word));
+    let mut settings = String::new();
+    for container in pod["containers"].as_array()? {
+        let image = container["image"].as_str().unwrap_or_default();
+        if is_long_running && (has(image, POSTGRES) || has(image, MYSQL)) {
+            return None;
+        }
+        settings.extend(["env", "envFrom", "command", "args"].map(|field| container[field].to_string()));
+    }
+    settings.make_ascii_lowercase();
+    match (has(&settings, POSTGRES), has(&settings, MYSQL)) {
+        (true, true) => Some(GuardedDatabase::Either),
+        (true, false) => Some(GuardedDatabase::Postgres),
+        (false, true) => Some(GuardedDatabase::MySql),
+        (false, false) => None,
+    }
+}

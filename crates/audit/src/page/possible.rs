@@ -1,0 +1,26 @@
+//! Renders the possible locks in source code.
+
+use maud::{Markup, html};
+
+use super::html::isolated;
+use crate::source::PossibleLock;
+
+pub(super) fn render(locks: &[PossibleLock]) -> Markup {
+    html! {
+        @if !locks.is_empty() {
+            section {
+                h2 { "Possible locks " span.count { (locks.len()) } }
+                p { "They never fail the audit. Confirm or dismiss each in .fencedlock.yaml." }
+                @for lock in locks.iter().take(PossibleLock::MAX_SHOWN) {
+                    p {
+                        @if let Some(site) = lock.sites.first() {
+                            (isolated(&format!("{}:{}", site.place.file, site.place.line))) ": "
+                        }
+                        code { (isolated(&format!("wrappers: [{}]", lock.confirmation()))) } " or "
+                        code { (isolated(&format!("notLocks: [{}]", lock.dismissal()))) }
+                    }
+                }
+            }
+        }
+    }
+}

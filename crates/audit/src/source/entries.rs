@@ -1,0 +1,165 @@
+//! Finds the locks that an entry of a baseline or of the sources annotation names. An entry counts only if that
+//! is exactly one.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    path::Path,
+};
+
+use fencedlock_catalog::findings::{
+    AuditFinding, catalogue as rule,
+    object::{LocatedFinding, ObjectId, SourceLocation, annotations},
+};
+use fencedlock_core::util::text::and_more;
+use serde_json::Value;
+
+use super::{
+    identity::{self, Subject},
+    site::{CallReference, LockSite},
+};
+
+/// The identities of the locks that an entry matches.
+pub(crate) type Matches<'a> = BTreeSet<&'a str>;
+
+/// The locks of a repository, by each entry that can name them.
+pub(crate) struct LockIndex<'a> {
+    identities: HashSet<&'a str>,
+    /// Identities that a lock had before a similar one was added, or will have afterwards.
+    aliases: HashMap<String, Matches<'a>>,
+    /// The calls by the name of their file and by each of their own names. An empty name stands for any.
+    calls: HashMap<(&'a str, &'a str), Vec<(&'a CallReference, &'a LockSite)>>,
+}
+
+impl<'a> LockIndex<'a> {
+    pub(crate) fn new(sites: &'a [LockSite]) -> Self {
+        let mut index = Self { identities: HashSet::new(), aliases: HashMap::new(), calls: HashMap::new() };
+        for site in sites {
+            index.identities.insert(&site.id);
+            let store = &site.api.store;
+            let aliases = match &site.subject {
+                Subject::Name(_) => site.name.iter().map(|name| identity::named(store, name)).collect(),
+                Subject::Function { name, file, .. } => {
+                    let files = identity::suffixes(file).map(Some).chain([None]);
+                    files.map(|file| identity::of_function(store, file, name)).collect::<Vec<_>>()
+                }
+            };
+            for alias in aliases {
+                index.aliases.entry(alias).or_default().insert(&site.id);
+            }
+            for call in [&site.own].into_iter().chain(&site.origin) {
+                let file = identity::file_name(&call.file);
+                let names: BTreeSet<_> =
+                    [&site.name, &call.label, &call.function].into_iter().flatten().collect();
+                let keys = names.into_iter().flat_map(|name| [(file, name.as_str()), ("", name.as_str())]);
+                for key in keys.chain([(file, "")]) {
+                    index.calls.entry(key).or_default().push((call, site));
+                }
+            }
+        }
+        index
+    }
+
+    /// The locks that have or had this identity.
+    pub(crate) fn by_identity(&self, entry: &str) -> Matches<'a> {
+        match self.identities.get(entry) {
+            Some(identity) => [*identity].into(),
+            None => self.aliases.get(entry).cloned().unwrap_or_default(),
+        }
+    }
+
+    /// The locks of an annotation's entry: an identity, or else `FILE`, `FILE#NAME` or `#NAME`.
+    fn by_annotation(&self, entry: &'a str) -> Matches<'a> {
+        let found = self.by_identity(entry);
+        if !found.is_empty() {
+            return found;
+        }
+        let (file, name) = entry.split_once('#').unwrap_or((entry, ""));
+        // A suffix matches, so that the result does not depend on the audit's working directory.
+        let file = file.trim_start_matches("./");
+        let calls = self.calls.get(&(identity::file_name(file), name)).into_iter().flatten();
+        let mut sites: Vec<_> =
+            calls.filter(|(call, _)| Path::new(&*call.file).ends_with(file)).map(|(_, site)| *site).collect();
+        // The name of a lock leaves no doubt, even if a function has it too.
+        let has_name = |site: &&LockSite| site.has_name() && site.name.as_deref() == Some(name);
+        if sites.iter().any(has_name) {
+            sites.retain(has_name);
+        }
+        sites.into_iter().map(|site| site.id.as_str()).collect()
+    }
+}
+
+/// Reports an entry that matches several locks. `fix` says where their identities go.
+pub(crate) fn ambiguous(entry: &str, locks: &Matches<'_>, fix: &str) -> AuditFinding {
+    const MAX_LISTED: usize = 50;
+    let listed: Vec<_> = locks.iter().copied().take(MAX_LISTED).collect();
+    let message = format!(
+        "the entry {entry:?} matches {} locks, so it counts for none. {fix}: {}{}",
+        locks.len(),
+        listed.join(", "),
+        and_more(locks.len() - listed.len())
+    );
+    rule::AMBIGUOUS_LOCK_ENTRY.finds(entry, message)
+}
+
+/// The locks in source code that a FencedLock declares, with its annotation or its Lease.
+#[derive(Clone, Debug)]
+pub struct SiteDeclaration {
+    lock: ObjectId,
+    place: SourceLocation,
+    entries: String,
+    lease: Option<String>,
+}
+
+impl SiteDeclaration {
+    /// A comma-separated list of the identities of locks.
+    pub const ANNOTATION: &'static str = "fencedlock.dev/sources";
+
+    pub fn read(lock: &ObjectId, place: &SourceLocation, value: &Value) -> Option<Self> {
+        let entries = annotations(value).and_then(|all| all.get(Self::ANNOTATION)?.as_str());
+        let lease = value.pointer("/spec/coordinator/lease/name").and_then(Value::as_str).map(str::to_owned);
+        (entries.is_some() || lease.is_some()).then(|| Self {
+            lock: lock.clone(),
+            place: place.clone(),
+            entries: entries.unwrap_or_default().to_owned(),
+            lease,
+        })
+    }
+
+    /// Gives each site the first of `declarations` that declares its lock, and reports the ambiguous entries.
+    pub(crate) fn apply(declarations: &[Self], sites: &mut [LockSite]) -> Vec<LocatedFinding> {
+        if declarations.is_empty() || sites.is_empty() {
+            return Vec::new();
+        }
+        let index = LockIndex::new(sites);
+        let (mut declared, mut findings, mut reported) = (HashMap::new(), Vec::new(), HashSet::new());
+        for Self { lock, place, entries, lease } in declarations {
+            if let Some(lease) = lease {
+                declared.entry(identity::named("Lease", lease)).or_insert(lock);
+            }
+            for entry in entries.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+                let locks = index.by_annotation(entry);
+                if locks.len() < 2 {
+                    for identity in locks {
+                        declared.entry(identity.to_owned()).or_insert(lock);
+                    }
+                } else if reported.insert((place, entry)) {
+                    let fix = format!(
+                        "In the annotation {}, replace it by those that this FencedLock declares",
+                        Self::ANNOTATION
+                    );
+                    let finding = ambiguous(entry, &locks, &fix);
+                    findings.push(LocatedFinding {
+                        object: lock.clone(),
+                        place: place.clone(),
+                        finding,
+                        excused: None,
+                    });
+                }
+            }
+        }
+        for site in sites {
+            site.declared_by = declared.get(&site.id).copied().cloned();
+        }
+        findings
+    }
+}

@@ -1,0 +1,207 @@
+//! Finds the declaration that a name refers to, in its function, its class, its file or another file.
+
+use std::ops::Range;
+
+use fencedlock_catalog::systems::Language;
+use fencedlock_core::util::text::normalized;
+use memchr::memmem;
+
+use super::{
+    codebase::{Codebase, FileId, remembered},
+    function::Function,
+    label::MAX_OCCURRENCES,
+    lexer::{SourceText, is_word},
+    names,
+    template::has_identifier,
+};
+
+/// The maximum number of other files that are searched for a declaration.
+pub(super) const MAX_FILES: usize = 200;
+
+const SELF: [&str; 6] = ["self", "Self", "this", "cls", "static", "class"];
+
+/// A variable, field or constant as it is written, such as `self.key` or `Keys.ORDER`.
+pub(super) struct Reference<'a> {
+    pub(super) name: &'a str,
+    /// The name before it, unless that is `self` or a similar word.
+    pub(super) qualifier: Option<&'a str>,
+    /// Whether it is a member of the enclosing class.
+    pub(super) is_member: bool,
+}
+
+impl<'a> Reference<'a> {
+    pub(super) fn parse(path: &'a str) -> Option<Self> {
+        let mut segments =
+            path.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).filter(|word| !word.is_empty());
+        let (name, before) = (segments.next()?, segments.next());
+        let is_member = before.map_or_else(|| path.starts_with('@'), |word| SELF.contains(&word));
+        Some(Self { name, qualifier: before.filter(|_| !is_member), is_member })
+    }
+
+    pub(super) const fn is_plain(&self) -> bool {
+        self.qualifier.is_none() && !self.is_member
+    }
+
+    fn is_constant(&self) -> bool {
+        is_capitalized(self.name) || self.qualifier.is_some_and(is_capitalized)
+    }
+}
+
+fn is_capitalized(word: &str) -> bool {
+    word.starts_with(|c: char| c.is_ascii_uppercase())
+}
+
+impl SourceText<'_> {
+    /// The value that the enclosing `functions` last assigned to a variable before `at`.
+    pub(super) fn local_value(&self, functions: &[Function], at: usize, name: &str) -> Option<Range<usize>> {
+        let start = functions.last().map_or(at, |function| function.body.start.min(at));
+        let earlier = memmem::rfind_iter(&self.bare[start..at], name).map(|found| start + found);
+        let mut whole =
+            earlier.filter(|found| self.word_before(*found).is_empty() && self.receiver(*found).is_none());
+        whole.find_map(|found| self.assigned_value(found + name.len()).filter(|value| value.end <= at))
+    }
+
+    /// Whether a path starts at an object that is only known at run time, as `order.Customer.ID` does.
+    pub(super) fn starts_at_variable(&self, functions: &[Function], at: usize, path: &str) -> bool {
+        let segments: Vec<_> = path.split('.').collect();
+        let [root, _, rest @ ..] = &segments[..] else { return false };
+        if SELF.contains(root) {
+            return !rest.is_empty() && *root != "self";
+        }
+        let start = functions.last().map_or(at, |function| self.line_start(function.at).min(at));
+        let mut earlier = self.occurrences_from(root.as_bytes(), start).take_while(|found| *found < at);
+        !is_capitalized(root) && earlier.any(|found| self.bare.get(found + root.len()) != Some(&b'.'))
+    }
+
+    /// The value at an occurrence of a name, if that defines a constant, a field, or an entry of an object or enum.
+    fn shared_value(&self, at: usize, reference: &Reference<'_>) -> Option<Range<usize>> {
+        let end = at + reference.name.len();
+        let is_entry = match self.bare[end..] {
+            [b':', b' ', b'"' | b'\'' | b'`' | b'0'..=b'9', ..] => !reference.is_plain(),
+            [b'(', b'"', ..] => !reference.name.contains(char::is_lowercase),
+            _ => false,
+        };
+        let value = self.assigned_value(end).or_else(|| is_entry.then(|| self.expression(end + 1)))?;
+        self.is_shared(at).then_some(value)
+    }
+
+    /// Whether the line at `at`, or one that encloses it, has a name.
+    fn is_within(&self, at: usize, name: &str) -> bool {
+        self.enclosing_lines(at).any(|line| has_identifier(&self.text(line), name))
+    }
+}
+
+impl Codebase<'_> {
+    /// The values of a constant or field that is used at `at`, in its own file. A class's own definition hides
+    /// the others, and that of an unrelated class never counts.
+    pub(super) fn own_values(&self, file: FileId, at: usize, reference: &Reference<'_>) -> Vec<Range<usize>> {
+        let (text, name) = (self.text(file), reference.name.as_bytes());
+        let defined = |found: usize| Some((found, text.shared_value(found, reference)?));
+        let definitions = || text.occurrences(name).take(MAX_OCCURRENCES).filter_map(defined);
+        if let Some(qualifier) = reference.qualifier {
+            let is_named = |(found, _): &(usize, _)| text.is_within(*found, qualifier);
+            let is_known = reference.is_constant() || names::is_key(qualifier);
+            return definitions().filter(|own| is_known && is_named(own)).map(|(_, value)| value).collect();
+        }
+        let scope = text.scope(at);
+        if scope.owner.is_some() && text.language != Language::Go {
+            let is_in_class =
+                |found: &usize| text.enclosing_lines(*found).any(|line| line == scope.owner_line);
+            let in_class = text.occurrences_from(name, scope.owner_line.start).take(MAX_OCCURRENCES);
+            let values = in_class.take_while(is_in_class).filter_map(defined);
+            let values = values.filter(|(found, _)| text.scope(*found).owner == scope.owner);
+            let values: Vec<_> = values.map(|(_, value)| value).collect();
+            if !values.is_empty() {
+                return values;
+            }
+        }
+        // An enclosing class and a superclass are named in the lines around the use.
+        let is_visible =
+            |(found, _): &(usize, _)| text.scope(*found).owner.is_none_or(|owner| text.is_within(at, &owner));
+        definitions().filter(is_visible).map(|(_, value)| value).collect()
+    }
+
+    /// The values of a constant or field in other files. Those in files that `file` imports hide the others.
+    pub(super) fn other_values(
+        &self,
+        file: FileId,
+        at: usize,
+        reference: &Reference<'_>,
+    ) -> Vec<(FileId, Range<usize>)> {
+        let (user, Reference { name, qualifier, is_member }) = (self.text(file), reference);
+        let is_field = names::words(name).len() > 1 && user.language != Language::Ruby;
+        if !reference.is_constant() && !(is_field && qualifier.is_none_or(names::is_key)) {
+            return Vec::new();
+        }
+        let is_meant = |other: FileId, found: usize| {
+            let text = self.text(other);
+            match (*qualifier, text.scope(found).owner) {
+                // These objects are not named after a file.
+                (Some("settings" | "config"), _) | (None, None) => true,
+                (Some(qualifier), owner) => {
+                    text.is_within(found, qualifier)
+                        || normalized(self.module(other)) == normalized(qualifier)
+                        || owner.is_some_and(|owner| normalized(&owner) == normalized(qualifier))
+                }
+                (None, Some(owner)) if *is_member => user.is_within(at, &owner),
+                (None, Some(owner)) => self.mentions(file, &owner),
+            }
+        };
+        let mut values = Vec::new();
+        for &other in self.files_with(file, name).iter().filter(|other| **other != file).take(MAX_FILES) {
+            let text = self.text(other);
+            values.extend(text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).filter_map(|found| {
+                Some((other, text.shared_value(found, reference).filter(|_| is_meant(other, found))?))
+            }));
+        }
+        let is_imported = |(other, _): &(FileId, _)| {
+            if user.language == Language::Go && qualifier.is_none() {
+                self.are_neighbours(file, *other)
+            } else {
+                self.mentions(file, self.module(*other))
+            }
+        };
+        if values.iter().any(is_imported) {
+            values.retain(is_imported);
+        }
+        values
+    }
+
+    /// The types and constructors with which a name is declared, separated by spaces. A declaration in its own
+    /// file hides the others.
+    pub(super) fn declared_as(&self, file: FileId, name: &str) -> String {
+        remembered(&self.declared_types, file, name, || self.search_types(file, name))
+    }
+
+    fn search_types(&self, file: FileId, name: &str) -> String {
+        let direct = self.declarations(file, name);
+        // `a = b` and `a = getB()` have the type of `b` and of `getB`.
+        let sources = direct.iter().take(8).filter_map(|value| {
+            let last = value.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).next()?;
+            let is_factory = last.starts_with(|c: char| c.is_ascii_lowercase()) || last.starts_with("New");
+            (is_factory && last != name && last.len() > 3).then_some(last)
+        });
+        let indirect: Vec<_> = sources.flat_map(|source| self.declarations(file, source)).collect();
+        [direct, indirect].concat().join(" ")
+    }
+
+    fn declarations(&self, file: FileId, name: &str) -> Vec<String> {
+        let search = |file: FileId, only_shared: bool| {
+            let text = self.text(file);
+            let found = text.occurrences(name.as_bytes()).take(MAX_OCCURRENCES).flat_map(|at| {
+                let found = text.declarations_at(at, name.len());
+                if found.is_empty() || only_shared && !text.is_shared(at) { Vec::new() } else { found }
+            });
+            found.collect::<Vec<_>>()
+        };
+        let own = search(file, false);
+        if !own.is_empty() {
+            return own;
+        }
+        let shared = self.cached(&self.shared_declarations, file, name, || {
+            let files = self.files_with(file, name);
+            files.iter().take(MAX_FILES).flat_map(|file| search(*file, true)).collect()
+        });
+        shared.to_vec()
+    }
+}

@@ -1,0 +1,242 @@
+//! Ranks the possible locks: the calls and dependencies whose names suggest a lock, and that no pattern explains.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, HashMap, HashSet},
+};
+
+use fencedlock_catalog::findings::object::SourceLocation;
+use fencedlock_core::util::text::normalized;
+
+use super::{
+    codebase::{Codebase, FileId},
+    dependencies::DependencyFile,
+    mentions::{self, Mention},
+    name::Evaluator,
+    names,
+};
+
+/// The least evidence with which a call is listed.
+const MIN_WEIGHT: i32 = 2;
+/// The evidence of a pattern that also matches other uses of a key or a row.
+pub(super) const PATTERN_WEIGHT: i32 = 4;
+const DEPENDENCY_WEIGHT: i32 = 7;
+/// The number of calls whose lock's name is derived. Each may need a search of all files.
+const MAX_NAMED_CALLS: usize = 200;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum PossibleKind {
+    Call,
+    Dependency,
+}
+
+/// A function or a dependency that may take a lock. It causes no finding.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PossibleLock {
+    /// The function as `wrappers` and `notLocks` name it, or the dependency.
+    pub name: String,
+    pub kind: PossibleKind,
+    /// The store, or `unknown`.
+    pub(super) store: String,
+    /// Whether an argument may name the lock.
+    pub(super) has_arguments: bool,
+    pub(super) weight: i32,
+    pub sites: Vec<PossibleSite>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PossibleSite {
+    pub place: SourceLocation,
+    /// The enclosing function.
+    pub function: Option<String>,
+    /// The lock's name, if the call shows one.
+    pub lock: Option<String>,
+}
+
+impl PossibleLock {
+    /// The number of possible locks that a report for people shows.
+    pub const MAX_SHOWN: usize = 10;
+
+    /// The entry of `wrappers` that confirms it.
+    pub fn confirmation(&self) -> String {
+        match self.kind {
+            PossibleKind::Dependency => format!("{{call: FUNCTION, lock: {}}}", self.store),
+            PossibleKind::Call => {
+                let name = if self.has_arguments { "" } else { ", name: false" };
+                format!("{{call: {}, lock: {}{name}}}", self.dismissal(), self.store)
+            }
+        }
+    }
+
+    /// The entry of `notLocks` that dismisses it.
+    pub fn dismissal(&self) -> String {
+        let is_plain = self.name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+        if is_plain { self.name.clone() } else { format!("\"{}\"", self.name) }
+    }
+}
+
+/// The code that the known locks account for.
+#[derive(Default)]
+pub(super) struct Explained {
+    /// The lines with a known call.
+    pub(super) lines: HashSet<(FileId, u32)>,
+    /// The functions with a known call, by their start, and whether they are helpers.
+    pub(super) scopes: HashMap<(FileId, usize), bool>,
+    /// The names of the functions that take a known lock for their own work.
+    pub(super) functions: HashSet<String>,
+    /// The functions that the project has confirmed as wrappers.
+    pub(super) wrappers: HashSet<String>,
+    /// The variables and fields that hold a known lock.
+    pub(super) handles: HashSet<(FileId, String)>,
+}
+
+impl Explained {
+    fn covers(&self, codebase: &Codebase<'_>, file: FileId, mention: &Mention) -> bool {
+        let text = codebase.text(file);
+        let scope = text.scope(mention.end);
+        self.lines.contains(&(file, text.line(mention.end)))
+            || mention.receiver.as_ref().is_some_and(|name| self.handles.contains(&(file, name.clone())))
+            || scope.function.is_some_and(|function| self.wrappers.contains(&function))
+            // A function that receives code may be a helper that was not recognised.
+            || self.functions.contains(&mention.function) && !mention.passes_code
+            || self.scopes.get(&(file, scope.start)).is_some_and(|is_helper| {
+                *is_helper || !mentions::is_specific(&mention.function) && mention.weight <= PATTERN_WEIGHT + 1
+            })
+    }
+}
+
+/// All possible locks, the most likely first. `from_patterns` are those that a pattern suggests.
+pub(super) fn rank<'a>(
+    codebase: &'a Codebase<'a>,
+    explained: &Explained,
+    from_patterns: Vec<PossibleLock>,
+    dependencies: &[DependencyFile],
+    not_locks: &[String],
+) -> Vec<PossibleLock> {
+    let mut by_name: BTreeMap<String, PossibleLock> = BTreeMap::new();
+    let all = calls(codebase, explained).into_iter().chain(from_patterns);
+    for found in all.chain(unexplained_dependencies(codebase, explained, dependencies)) {
+        if let Some(known) = by_name.get_mut(&found.name) {
+            known.weight = known.weight.max(found.weight);
+            known.sites.extend(found.sites);
+        } else if !not_locks.contains(&found.name) {
+            by_name.insert(found.name.clone(), found);
+        }
+    }
+    let mut locks: Vec<_> = by_name.into_values().collect();
+    for lock in &mut locks {
+        let mut seen = HashSet::new();
+        lock.sites.retain(|site| seen.insert(site.place.clone()));
+    }
+    locks.sort_by_key(|lock| Reverse((lock.weight, lock.sites.len())));
+    locks
+}
+
+fn calls<'a>(codebase: &'a Codebase<'a>, explained: &Explained) -> Vec<PossibleLock> {
+    let all = || {
+        let files = codebase.files.iter().enumerate();
+        files.flat_map(|(file, scan)| scan.mentions.iter().map(move |mention| (file, mention)))
+    };
+    // The body of a function says more about it than its calls do.
+    let mut definitions: HashMap<&str, i32> = HashMap::new();
+    for (_, mention) in all().filter(|(_, own)| own.arguments.is_none() && own.weight != 0) {
+        let weight = definitions.entry(&mention.function).or_insert(mention.weight);
+        *weight = mention.weight.max(*weight);
+    }
+    let weigh = |mention: &Mention| {
+        let defined = definitions.get(&*mention.function).copied().unwrap_or_default();
+        let is_same_function = mention.call == mention.function;
+        mention.weight + if is_same_function { defined } else { defined.clamp(0, 1) }
+    };
+    let mut found: Vec<_> = all()
+        .filter(|(_, mention)| mention.arguments.is_some() && weigh(mention) >= MIN_WEIGHT)
+        .filter(|(file, mention)| !explained.covers(codebase, *file, mention))
+        .collect();
+    found.sort_by_key(|(_, mention)| Reverse(weigh(mention)));
+    let describe = |(rank, (file, mention)): (usize, (FileId, &Mention))| {
+        let text = codebase.text(file);
+        let arguments = mention.arguments.clone().unwrap_or_default();
+        let lock = (rank < MAX_NAMED_CALLS)
+            .then(|| Evaluator::new(codebase).likely_name(file, &arguments))
+            .flatten();
+        let place = SourceLocation {
+            file: codebase.files[file].name.clone(),
+            line: text.line(mention.end),
+            context: None,
+        };
+        PossibleLock {
+            name: mention.call.clone(),
+            kind: PossibleKind::Call,
+            store: store_in(&mention.call).to_owned(),
+            has_arguments: !text.split(arguments, b',').is_empty(),
+            weight: weigh(mention),
+            sites: vec![PossibleSite {
+                place,
+                function: text.function_name(mention.end),
+                lock: lock.and_then(|name| name.show()),
+            }],
+        }
+    };
+    found.into_iter().enumerate().map(describe).collect()
+}
+
+/// The lock libraries that no file with a known lock imports.
+fn unexplained_dependencies(
+    codebase: &Codebase<'_>,
+    explained: &Explained,
+    files: &[DependencyFile],
+) -> Vec<PossibleLock> {
+    const IN_PROCESS: &[&str] = &[
+        "async", "await", "file", "filelock", "scroll", "focus", "wake", "api", "gradle", "plugin", "maven",
+    ];
+    let with_locks: HashSet<_> = explained.lines.iter().map(|(file, _)| *file).collect();
+    let known = std::cell::LazyCell::new(|| {
+        with_locks
+            .iter()
+            .map(|file| normalized(&String::from_utf8_lossy(&codebase.files[*file].text)))
+            .collect::<Vec<_>>()
+    });
+    let mut found = Vec::new();
+    for file in files {
+        for (name, line) in &file.dependencies {
+            let has_lock_word =
+                |part: &&str| names::words(part).iter().any(|word| mentions::is_lock_word(word));
+            let Some(part) = name.rsplit(['/', ':']).find(has_lock_word) else { continue };
+            // The modules of ShedLock share its name, which `lock` alone would not show.
+            let own_word = names::words(part)
+                .into_iter()
+                .find(|word| word.contains("lock") && !word.starts_with("lock"));
+            let imported = own_word.unwrap_or_else(|| normalized(part));
+            if names::has_any(part, IN_PROCESS) || known.iter().any(|text| text.contains(&imported)) {
+                continue;
+            }
+            let place = SourceLocation { file: file.name.clone(), line: *line, context: None };
+            found.push(PossibleLock {
+                name: name.clone(),
+                kind: PossibleKind::Dependency,
+                store: store_in(name).to_owned(),
+                has_arguments: true,
+                weight: DEPENDENCY_WEIGHT,
+                sites: vec![PossibleSite { place, function: None, lock: None }],
+            });
+        }
+    }
+    found
+}
+
+/// The store that a name mentions.
+fn store_in(name: &str) -> &'static str {
+    const STORES: &[(&str, &str)] = &[
+        ("redis", "Redis"),
+        ("redlock", "Redis"),
+        ("pglock", "PostgreSQL"),
+        ("postgres", "PostgreSQL"),
+        ("mysql", "MySQL"),
+        ("mongo", "MongoDB"),
+        ("dynamo", "DynamoDB"),
+        ("etcd", "etcd"),
+    ];
+    let name = normalized(name);
+    STORES.iter().find(|(word, _)| name.contains(word)).map_or("unknown", |(_, store)| store)
+}

@@ -1,0 +1,133 @@
+//! Describes the calls that `resolve` has selected as lock sites.
+
+use std::{
+    cell::{OnceCell, RefCell},
+    collections::HashMap,
+    path::Path,
+};
+
+use fencedlock_catalog::{findings::object::SourceLocation, systems::Language};
+
+use super::{
+    call::{Call, CallId, chain, reached},
+    clients::{ProjectClients, StoreClients},
+    codebase::{Codebase, FileId},
+    expiry::Expiry,
+    faults::Faults,
+    identity::{self, Subject},
+    site::{CallReference, LockSite},
+};
+
+pub(super) struct Sites<'a, 'c> {
+    codebase: &'c Codebase<'c>,
+    calls: &'a [Call],
+    projects: &'a ProjectClients,
+    faults: Faults<'c>,
+    /// The clients in each file's own text.
+    imports: Vec<OnceCell<StoreClients>>,
+    /// The clients in all source files of a program.
+    programs: RefCell<HashMap<(Language, &'a Path), StoreClients>>,
+}
+
+impl<'a, 'c: 'a> Sites<'a, 'c> {
+    pub(super) fn new(codebase: &'c Codebase<'c>, calls: &'a [Call], projects: &'a ProjectClients) -> Self {
+        let imports = codebase.files.iter().map(|_| OnceCell::new()).collect();
+        Self {
+            codebase,
+            calls,
+            projects,
+            faults: Faults::new(codebase),
+            imports,
+            programs: RefCell::default(),
+        }
+    }
+
+    /// Orders sites by their place, and gives each its identity.
+    pub(super) fn identify(sites: &mut [LockSite]) {
+        sites.sort_by(|one, other| one.place.cmp(&other.place));
+        let subjects: Vec<_> = sites.iter().map(|site| (&*site.api.store, &site.subject)).collect();
+        let identities = identity::assign(&subjects);
+        sites.iter_mut().zip(identities).for_each(|(site, id)| site.id = id);
+    }
+
+    /// Describes a call, without its identity.
+    pub(super) fn describe(&self, id: CallId) -> LockSite {
+        let call = &self.calls[id];
+        let (text, own) = (self.codebase.text(call.file), self.reference(id));
+        let reached = reached(self.calls, id);
+        let mut suppressions = text.suppressions(call.end);
+        for inner in reached.iter().map(|id| &self.calls[*id]) {
+            suppressions.0.extend(self.codebase.text(inner.file).suppressions(inner.end).0);
+        }
+        // The innermost call that does not leave the choice of the lock to its caller.
+        let chooses = |id: &CallId| self.calls[*id].helper.is_some() && !self.calls[*id].is_generic();
+        let origin = chain(self.calls, id).skip(1).filter(chooses).last();
+        let library = &self.calls[chain(self.calls, id).last().unwrap_or(id)];
+        LockSite {
+            place: SourceLocation { file: own.file.clone(), line: text.line(call.end), context: None },
+            language: text.language,
+            api: call.api.clone(),
+            id: String::new(),
+            subject: if call.name.is_resolved() && !call.has_open_name {
+                Subject::Name(call.name.shape())
+            } else {
+                // A helper whose key comes from a field serves each of its objects' locks.
+                let builder = origin.map(|id| &self.calls[id]).filter(|call| call.builds_key());
+                self.function_of(builder.unwrap_or(call))
+            },
+            wrapper: call.reaches.first().and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),
+            name: call.name.show(),
+            function: text.function_name(call.end),
+            expiry: call.expiry.as_ref().and_then(Expiry::duration),
+            fault: self.faults.of(library.file, library.end, &call.api, &call.name),
+            clients: self.clients(call),
+            own,
+            helpers: reached.into_iter().map(|id| self.reference(id)).collect(),
+            origin: origin.map(|id| self.reference(id)),
+            helper_without_callers: None,
+            declared_by: None,
+            suppressions,
+        }
+    }
+
+    fn reference(&self, id: CallId) -> CallReference {
+        let Call { file, end, label, .. } = &self.calls[id];
+        let function = self.codebase.text(*file).scope(*end).function;
+        CallReference { file: self.codebase.files[*file].name.clone(), label: label.clone(), function }
+    }
+
+    fn function_of(&self, call: &Call) -> Subject {
+        let (text, file) = (self.codebase.text(call.file), &self.codebase.files[call.file].name);
+        let parts: Vec<_> =
+            text.scope(call.end).owner.into_iter().chain(text.function_name(call.end)).collect();
+        let name = if parts.is_empty() { identity::file_name(file).to_owned() } else { parts.join(".") };
+        Subject::Function { name, file: file.clone(), key: call.name.show().unwrap_or_default() }
+    }
+
+    /// The clients of a call's file, then of its program's dependencies, and then of that program's other files.
+    fn clients(&self, call: &Call) -> StoreClients {
+        let (own, scan) = (self.imports(call.file), &self.codebase.files[call.file]);
+        let mut project = self.projects.around(scan.language, &scan.name);
+        if !project.has_database() {
+            let (language, mut programs) =
+                (scan.language.family(), self.projects.programs(scan.language, &scan.name));
+            let directory = programs.next().map_or_else(|| Path::new(""), |(directory, _)| directory);
+            let search = || {
+                let files = self.codebase.files.iter().enumerate();
+                let files = files.filter(|(_, other)| {
+                    other.language.family() == language && Path::new(&*other.name).starts_with(directory)
+                });
+                files
+                    .fold(StoreClients::default(), |all, (file, _)| all.and(self.imports(file)))
+                    .without_sqlite()
+            };
+            project =
+                project.and(*self.programs.borrow_mut().entry((language, directory)).or_insert_with(search));
+        }
+        StoreClients::of_lock(own, &call.api.store, project)
+    }
+
+    fn imports(&self, file: FileId) -> StoreClients {
+        *self.imports[file].get_or_init(|| StoreClients::in_source(&self.codebase.files[file].text))
+    }
+}
