@@ -14,10 +14,11 @@ use crate::cli::{
 };
 
 pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
-    let source = args.source.as_ref().map(source::read).transpose()?;
-    let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
     let store = store_type(args)?;
-    let mut choices = args.choices(store.and_then(DatabaseType::of).unwrap_or(by_default));
+    let named = store.and_then(DatabaseType::of);
+    let source = args.source.as_ref().map(|place| source::read(place, named)).transpose()?;
+    let by_default = source.as_ref().map_or(DatabaseType::Postgres, source::SourceLock::database_type);
+    let mut choices = args.choices(named.unwrap_or(by_default));
     choices.redis_keys = (store == Some(BoundaryType::Redis)).then(|| args.keys.clone());
     let runtime = runtime()?;
     let mut facts = runtime.block_on(read_facts(args, &choices))?;
@@ -29,6 +30,10 @@ pub(crate) fn run(args: &Args) -> Result<u8, Failure> {
                 if let Err(problem) = choices.answer(flag, &ask(&question)?) {
                     writeln!(io::stderr(), "Invalid: {problem}.")?;
                 }
+            }
+            Err(InitError::Missing { .. }) => {
+                let lines = fencedlock_init::missing_flags(&facts, catalogue.as_ref(), &choices);
+                return Err(Failure::Other(lines.join("\n  ")));
             }
             result => break result?,
         }

@@ -16,7 +16,10 @@ use fencedlock_rules::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
-use crate::inventory::{Inventory, leases::LeaseTransitions};
+use crate::{
+    inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions},
+    source::PossibleLock,
+};
 
 /// What the guards cover, where that is known, by namespace and name.
 #[derive(Debug, Default)]
@@ -29,6 +32,8 @@ pub struct Coverages {
     problems: ByName<Vec<Problem>>,
     reasons: ByName<String>,
     pub(crate) transitions: LeaseTransitions,
+    pub(crate) traits: WorkloadTraits,
+    pub(crate) possible_locks: Vec<PossibleLock>,
 }
 
 impl Coverages {
@@ -91,6 +96,7 @@ impl Coverages {
         self.problems.extend(other.problems);
         self.reasons.extend(other.reasons);
         self.transitions.extend(other.transitions);
+        self.traits.extend(other.traits);
     }
 
     /// The results that the operator recorded.
@@ -122,7 +128,7 @@ impl Coverages {
             warnings: warnings.collect(),
             reasons: reasons.collect(),
             problems,
-            transitions: LeaseTransitions::new(),
+            ..Self::default()
         }
     }
 

@@ -101,6 +101,7 @@ fn content(
                 }
             }
         }
+        (super::possible::render(&context.coverages.possible_locks))
         @if locks.is_empty() && filter.is_set() { p { "No lock matches this filter." } }
         @if locks.len() > limit { (pagination(filter, locks.len(), offset)) }
     }

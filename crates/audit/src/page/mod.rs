@@ -16,6 +16,7 @@ pub mod lock;
 mod locks;
 mod overview;
 mod owners;
+mod possible;
 mod problems;
 mod protection;
 mod refusals;
