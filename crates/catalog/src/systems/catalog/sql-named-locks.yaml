@@ -10,7 +10,7 @@ source:
   lock: SQL Server
   sql: true
 examples:
-- finds: ["1: MySQL import", "2: SQL Server ?"]
+- finds: ["1: MySQL import", "2: SQL Server {name}"]
   file: jobs.ts
   code: |
     await db.query("SELECT GET_LOCK('import', 10)");
