@@ -7,6 +7,8 @@ use crate::backend::{ExamineRequest, Urgency};
 /// The connections that the operations and idle sessions of one server may have. Users are promised 24, because the
 /// server still counts a connection for a moment after the operator has closed it.
 pub(super) const BUDGET: usize = 20;
+/// The connections that only takeovers may use. One takeover fits on every kind of server.
+const TAKEOVER_ROOM: usize = 2;
 /// The connections up to which a namespace may start an operation beside another of the same kind.
 const SHARE: usize = 8;
 /// The connections up to which a namespace may start the only operation of its kind, unless that is vital.
@@ -71,13 +73,24 @@ impl Work {
         })
     }
 
+    /// The operations that a namespace may run whatever its other work occupies.
+    const fn guaranteed(self) -> usize {
+        match self {
+            Self::Takeover => 4,
+            Self::BlockedTakeover => 2,
+            Self::Repair | Self::Check => 1,
+            _ => 0,
+        }
+    }
+
     const fn limits(self) -> Limits {
         let (prompt, operations, connections, headroom) = match self {
             Self::Takeover => (4, 8, 16, 0),
-            Self::Repair => (1, 2, 6, 0),
+            Self::Repair => (1, 2, 9, 0),
             Self::Check => (4, 4, 8, 0),
-            Self::BlockedTakeover => (6, 6, 6, 3),
-            Self::Installation | Self::Read => (1, 2, 4, 3),
+            Self::BlockedTakeover => (6, 6, 8, 2),
+            Self::Installation => (1, 2, 6, 3),
+            Self::Read => (1, 2, 4, 3),
             Self::UrgentExamination => (2, 2, 12, 4),
             Self::RoutineExamination => (1, 2, 12, 4),
         };
@@ -121,29 +134,39 @@ pub(super) fn connections(running: &[Running], filter: impl Fn(&Request) -> bool
         .sum()
 }
 
+/// Whether this is an examination, and none is running.
+pub(super) fn is_only_examination(request: &Request, running: &[Running]) -> bool {
+    request.work.is_examination() && !running.iter().any(|other| other.request.work.is_examination())
+}
+
 pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
     let limits = request.work.limits();
     let free = BUDGET.saturating_sub(connections(running, |_| true));
     let equal = || running.iter().filter(|other| other.request == *request);
-    let share = match equal().count() {
+    let of_kind = connections(running, |other| other == request) + request.connections;
+    let of_namespace = connections(running, |other| other.namespace == request.namespace) + request.connections;
+    // The fuller the server, the smaller the share. So several stalled namespaces still leave room for another.
+    let is_within_share = match equal().count() {
         // A namespace's own slow work must not stop its takeovers, repairs and checks.
-        0 if request.work <= Work::Check => usize::MAX,
-        0 => EXTENDED_SHARE,
-        // The fuller the server, the smaller the share. So several stalled namespaces still leave room for another.
-        _ => SHARE.min(free),
+        count if count < request.work.guaranteed() => count == 0 || of_kind <= free,
+        0 => of_namespace <= EXTENDED_SHARE,
+        _ => of_namespace <= SHARE.min(free),
     };
+    let is_in_takeover_room = request.work != Work::Takeover
+        && connections(running, |other| other.work != Work::Takeover) + request.connections > BUDGET - TAKEOVER_ROOM;
     let has_enough = equal().count() >= limits.operations
         || equal().filter(|other| !other.is_slow).count() >= limits.prompt
         || connections(running, |other| other.work == request.work) + request.connections
             > limits.connections
-        || connections(running, |other| other.namespace == request.namespace) + request.connections > share;
+        // Another namespace must find room for an operation of this kind.
+        || of_kind + request.connections > limits.connections
+        || !is_within_share;
     // One examination can always run, so that constant takeovers let no proof expire.
-    let is_only_examination =
-        request.work.is_examination() && !running.iter().any(|other| other.request.work.is_examination());
+    let is_only_examination = is_only_examination(request, running);
     let headroom = if is_only_examination { 0 } else { limits.headroom };
     if has_enough {
         Decision::Skip
-    } else if request.connections + headroom > free {
+    } else if request.connections + headroom > free || is_in_takeover_room {
         Decision::Reserve
     } else if is_only_examination || request.work == Work::Check {
         // Checks are short, and must stay on time while a repair waits for several connections.

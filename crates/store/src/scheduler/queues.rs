@@ -14,7 +14,7 @@ use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, task::JoinSet};
 
-use super::policy::{BUDGET, Decision, Request, Running, connections, decide};
+use super::policy::{BUDGET, Decision, Request, Running, Work, connections, decide, is_only_examination};
 
 #[derive(Default)]
 pub(super) struct Scheduler {
@@ -53,8 +53,16 @@ impl State {
 
     fn next_queue(&mut self) -> Option<usize> {
         self.queues.sort_by_key(|(request, _)| request.work.rank());
+        // Many namespaces' checks would otherwise take each free connection before an examination has enough.
+        let must_checks_wait = self.running.iter().any(|other| other.request.work == Work::Check)
+            && self.queues.iter().any(|(request, _)| {
+                is_only_examination(request, &self.running) && decide(request, &self.running) != Decision::Skip
+            });
         let mut is_reserved = false;
         self.queues.iter().position(|(request, _)| {
+            if must_checks_wait && request.work == Work::Check {
+                return false;
+            }
             let decision = decide(request, &self.running);
             is_reserved |= decision == Decision::Reserve;
             decision == Decision::Overtake || decision == Decision::Start && !is_reserved

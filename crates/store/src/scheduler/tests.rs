@@ -19,7 +19,7 @@ use super::{
         self, BlockedTakeover, Check, Installation, Read, Repair, RoutineExamination, Takeover,
         UrgentExamination,
     },
-    policy::BUDGET,
+    policy::{BUDGET, Decision, Request, Running, decide},
 };
 use crate::{
     ConnectionSource, ExamineRequest, Urgency,
@@ -132,8 +132,8 @@ async fn takeovers_and_repairs_go_first() {
         }
     };
     join(join_all(requests.map(wait)), release).await;
-    // The server's only examination need leave no connection free, unlike the two after it.
-    assert_eq!(*order.borrow(), [Takeover, Repair, RoutineExamination, BlockedTakeover, Read]);
+    // The server's only examination need leave no connection free, unlike the read after it.
+    assert_eq!(*order.borrow(), [Takeover, Repair, BlockedTakeover, RoutineExamination, Read]);
 
     let repair = ExamineRequest { repair: true, ..ExamineRequest::default() };
     assert_eq!(Work::examination(&repair, Urgency::Routine), Repair);
@@ -200,6 +200,61 @@ async fn the_oldest_idle_session_gives_way_only_when_its_connection_is_needed() 
         idle.into_iter().filter_map(super::Idle::take).collect::<Vec<_>>(),
         (2..BUDGET - 1).collect::<Vec<_>>()
     );
+}
+
+/// Starts slow operations of one kind until the policy objects, and returns their number.
+fn saturate(running: &mut Vec<Running>, namespace: &str, work: Work, connections: usize) -> usize {
+    let (request, before) = (Request { namespace: namespace.into(), work, connections }, running.len());
+    while matches!(decide(&request, running), Decision::Start | Decision::Overtake) {
+        running.push(Running { id: 0, request: request.clone(), is_slow: true });
+    }
+    running.len() - before
+}
+
+#[test]
+fn the_other_work_of_a_namespace_leaves_room_for_its_takeovers() {
+    // The connections of an examination and of a takeover, on PostgreSQL and on MySQL.
+    for (examination, takeover) in [(3, 1), (2, 2)] {
+        for (work, least) in [(Takeover, 3), (BlockedTakeover, 2)] {
+            let mut running = Vec::new();
+            saturate(&mut running, "red", UrgentExamination, examination);
+            saturate(&mut running, "red", RoutineExamination, examination);
+            saturate(&mut running, "red", Installation, takeover);
+            assert!(saturate(&mut running, "red", work, takeover) >= least, "{work:?} {takeover}");
+        }
+    }
+}
+
+#[test]
+fn the_other_work_of_all_namespaces_leaves_room_for_a_takeover() {
+    let mut running = Vec::new();
+    for work in ALL.into_iter().skip(1).rev() {
+        for n in 0..20 {
+            saturate(&mut running, &format!("team-{n}"), work, (DRIVER.connections)(work));
+        }
+    }
+    assert!(saturate(&mut running, "red", Takeover, 2) > 0);
+}
+
+#[test]
+fn no_namespace_fills_a_kind_of_work() {
+    for work in ALL {
+        for connections in [(DRIVER.connections)(work), 2] {
+            let mut running = Vec::new();
+            for namespace in ["red", "blue"] {
+                assert!(saturate(&mut running, namespace, work, connections) > 0, "{work:?} {connections}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn constant_takeovers_and_checks_of_forty_namespaces_starve_no_examination() {
+    let tenants = tenants(41);
+    let floods = |tenant| [(Takeover, 1_010), (Check, 730)].map(|(work, time)| flood(tenant, work, time));
+    let load = join_all(tenants[1..].iter().flat_map(floods));
+    let waited = beside(load, run(&tenants[0], RoutineExamination, 10)).await;
+    assert!(waited < Duration::from_secs(5), "{waited:?}");
 }
 
 /// With real time, because a host name is resolved on another thread.
