@@ -23,6 +23,7 @@ pub enum StoreError {
 pub struct Cause {
     message: String,
     fault: Option<SetupFault>,
+    is_busy: bool,
     code: Option<Box<str>>,
     fix: Option<Box<Fix>>,
     source: Option<Arc<dyn Error + Send + Sync>>,
@@ -31,6 +32,16 @@ pub struct Cause {
 impl StoreError {
     pub fn unreachable(message: impl Into<String>) -> Self {
         Self::Unreachable(message.into().into())
+    }
+
+    /// The server answers, but other work keeps it from processing this boundary's request for now.
+    pub fn busy(message: impl Into<String>) -> Self {
+        Self::unreachable(message).map_cause(|cause| Cause { is_busy: true, ..cause })
+    }
+
+    /// Whether the error is from [`Self::busy`], and so is no sign of an outage.
+    pub fn is_busy(&self) -> bool {
+        self.cause().is_some_and(|cause| cause.is_busy)
     }
 
     pub fn refused(message: impl Into<String>) -> Self {
@@ -126,7 +137,7 @@ impl Cause {
 
 impl From<String> for Cause {
     fn from(message: String) -> Self {
-        Self { message, fault: None, code: None, fix: None, source: None }
+        Self { message, fault: None, is_busy: false, code: None, fix: None, source: None }
     }
 }
 

@@ -230,7 +230,7 @@ impl Session {
         if self.one(&format!("select get_lock({}, {seconds})", literal(name))).await?.flag(0) {
             return Ok(());
         }
-        Err(StoreError::unreachable("another operator replica is working on the guard").into())
+        Err(StoreError::busy("another operator replica is working on the guard").into())
     }
 
     pub(crate) async fn unlock(&mut self, name: &str) -> Result<()> {

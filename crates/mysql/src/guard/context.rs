@@ -73,7 +73,7 @@ impl Context {
 
     /// Fails if this process has an outdated spec or lock, which must not replace the installed guard.
     pub(crate) async fn require_current(&self, installed: &Installed) -> Result<()> {
-        let outdated = |what| Err(Error::from(StoreError::unreachable(format!("the {what} has changed"))));
+        let outdated = |what| Err(Error::from(StoreError::busy(format!("the {what} has changed"))));
         let record = installed.record();
         // A restored API server has lost the later generation.
         if record.uid == self.uid

@@ -115,7 +115,7 @@ async fn install_locked(
             return Ok(outcome);
         }
         (Some(Activation::Blocked(by)), _) => {
-            return Err(StoreError::unreachable(format!("the fence is blocked by {by}")).into());
+            return Err(StoreError::busy(format!("the fence is blocked by {by}")).into());
         }
         _ => {}
     }

@@ -107,7 +107,7 @@ pub(crate) async fn close_for_proof(context: &Context, session: &mut Session) ->
     let result = close(context, session).await;
     match session.unlock(&lock).await.and(result)? {
         Some(blocker) => {
-            Err(StoreError::unreachable(format!("closing the guard waits for {blocker}")).into())
+            Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into())
         }
         None => Ok(()),
     }

@@ -220,7 +220,7 @@ impl MySqlCanary<'_> {
         if self.try_activate(epoch, holder).await? {
             return Ok(());
         }
-        Err(StoreError::unreachable("another session holds the canary's fence").into())
+        Err(StoreError::busy("another session holds the canary's fence").into())
     }
 
     async fn read_marker(&mut self) -> Result<Option<String>> {

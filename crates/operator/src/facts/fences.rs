@@ -146,9 +146,9 @@ fn observe(
     async move { with_timeout(timeout, backend.observe()).await.map(|observation| (started, observation)) }
 }
 
-/// Requeues a lock. Unless its job has failed, it goes first, so that takeovers in progress end before others begin.
+/// Requeues a lock. If its job has made progress, it goes first, so that takeovers in progress end before others begin.
 pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) + Send + 'static {
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
-    move |event| if event == JobEvent::Failed { queue.push(&lock) } else { queue.push_first(&lock) }
+    move |event| if event.is_progress() { queue.push_first(&lock) } else { queue.push(&lock) }
 }

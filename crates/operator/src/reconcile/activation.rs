@@ -147,7 +147,7 @@ pub(crate) fn activate(
     let queue = shard.boundary_queue.clone();
     let wake = move |event| {
         wake_lock(event);
-        if event != JobEvent::Resumed {
+        if matches!(event, JobEvent::Succeeded | JobEvent::Failed) {
             queue.push(&key);
         }
     };

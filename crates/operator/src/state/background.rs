@@ -28,8 +28,17 @@ use crate::objects::fingerprint::fingerprint;
 pub(crate) enum JobEvent {
     Succeeded,
     Failed,
-    /// The job has waited for its store, and is retried when it is next requested.
+    /// The job's store answers again. The job is retried when it is next requested.
     Resumed,
+    /// Like `Resumed`, but only to find out whether the store still fails.
+    Probing,
+}
+
+impl JobEvent {
+    /// Whether a takeover that waits for the job can go on.
+    pub(crate) const fn is_progress(self) -> bool {
+        matches!(self, Self::Succeeded | Self::Resumed)
+    }
 }
 
 /// The state of a background job.
@@ -105,7 +114,7 @@ impl From<StoreError> for JobFailure {
     fn from(error: StoreError) -> Self {
         let fault = error.fault();
         let is_outage =
-            fault.map_or(!matches!(error, StoreError::Refused(_)), |fault| !fault.follows_login());
+            fault.map_or(!error.is_busy() && !matches!(error, StoreError::Refused(_)), |fault| !fault.follows_login());
         Self { fault, is_outage, ..error.to_string().into() }
     }
 }
@@ -305,7 +314,7 @@ where
             }
             drop(jobs);
             if let Some(store) = store.filter(|_| has_answered) {
-                outages.end(store);
+                outages.end(store, true);
             }
             ends.send_replace(());
             wake(event);
@@ -313,12 +322,12 @@ where
                 // Its own backoff still applies, because the store may keep answering the jobs of other boundaries.
                 let retry_at = Instant::now() + backoff_after(attempts, outages.max_backoff);
                 let object = fingerprint(&key);
-                let resume = move || {
+                let resume = move |is_back: bool| {
                     if all.lock().get_mut(&key).is_some_and(|job| job.resume(serial, retry_at)) {
-                        wake(JobEvent::Resumed);
+                        wake(if is_back { JobEvent::Resumed } else { JobEvent::Probing });
                     }
                 };
-                outages.wait(store, fault, attempts, Waiter { object, resume: Box::new(resume) });
+                outages.wait(store, fault, Waiter { object, failures: attempts, resume: Box::new(resume) });
             }
         });
         progress
@@ -579,5 +588,11 @@ mod tests {
         sleep(MAX_TAKEOVER_BACKOFF * 3).await;
         let is_current = |lock| matches!(locks.jobs.peek(&lock, &()), Some(JobProgress::Failed(f, _)) if f.fault.is_some());
         assert!((0..50).all(is_current));
+    }
+
+    #[test]
+    fn a_busy_boundary_is_no_outage() {
+        let errors = [StoreError::busy("a"), StoreError::unreachable("a"), StoreError::TimedOut(MINUTE)];
+        assert_eq!(errors.map(|error| JobFailure::from(error).is_outage), [false, true, true]);
     }
 }

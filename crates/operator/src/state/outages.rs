@@ -44,7 +44,10 @@ pub(super) fn backoff_after(failures: u32, max: Duration) -> Duration {
 pub(super) struct Waiter {
     /// Identifies the job's object. A later job of that object replaces this one.
     pub(super) object: u64,
-    pub(super) resume: Box<dyn FnOnce() + Send>,
+    /// The number of its consecutive failures.
+    pub(super) failures: u32,
+    /// Its argument tells whether the store has answered.
+    pub(super) resume: Box<dyn FnOnce(bool) + Send>,
 }
 
 struct Outage {
@@ -76,37 +79,37 @@ impl Outages {
     }
 
     /// Ends the store's outage, and resumes all jobs.
-    pub(super) fn end(&self, store: StoreId) {
+    pub(super) fn end(&self, store: StoreId, is_back: bool) {
         let outage = self.all.lock().remove(&store);
         for waiter in outage.into_iter().flat_map(|outage| outage.waiting) {
-            (waiter.resume)();
+            (waiter.resume)(is_back);
         }
     }
 
-    /// Lets a job wait that has failed this many times.
+    /// Lets a job wait, ahead of those that have failed as often or more. Their timeouts may be their own boundaries'.
     pub(super) fn wait(
         self: &Arc<Self>,
         store: StoreId,
         fault: Option<SetupFault>,
-        failures: u32,
         waiter: Waiter,
     ) {
         // The jobs that wait report a cause that no longer applies.
         let has_other_cause = self.all.lock().get(&store).is_some_and(|outage| outage.fault != fault);
         if has_other_cause {
-            self.end(store);
+            self.end(store, false);
         }
         let mut all = self.all.lock();
         let outage = all.entry(store).or_insert_with(|| {
             let mut timer = JoinSet::new();
-            timer.spawn(resume_in_turn(Arc::downgrade(self), store, failures, self.max_backoff));
+            timer.spawn(resume_in_turn(Arc::downgrade(self), store, waiter.failures, self.max_backoff));
             Outage { fault, waiting: VecDeque::new(), was_tried: false, _timer: timer }
         });
         outage.waiting.retain(|other| other.object != waiter.object);
-        outage.waiting.push_back(waiter);
+        let place = outage.waiting.partition_point(|other| other.failures < waiter.failures);
+        outage.waiting.insert(place, waiter);
     }
 
-    /// Resumes the jobs that have waited longest. If there are none, drops the outage and returns `None`.
+    /// Resumes the first jobs. If there are none, drops the outage and returns `None`.
     fn resume(&self, store: StoreId, count: usize) -> Option<()> {
         let mut all = self.all.lock();
         let outage = all.get_mut(&store)?;
@@ -118,7 +121,7 @@ impl Outages {
         let resumed: Vec<_> = outage.waiting.drain(..count.min(outage.waiting.len())).collect();
         drop(all);
         for waiter in resumed {
-            (waiter.resume)();
+            (waiter.resume)(false);
         }
         Some(())
     }
@@ -138,5 +141,24 @@ async fn resume_in_turn(outages: Weak<Outages>, store: StoreId, mut failures: u3
             // Many jobs that are no longer needed must not delay one that is.
             count = count.saturating_mul(2);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_failure_is_probed_first_and_only_an_answer_resumes_the_others() {
+        let (outages, store) = (Arc::new(Outages::new(MIN_BACKOFF)), StoreId(0));
+        let resumed = Arc::new(Mutex::new(Vec::new()));
+        for (object, failures) in [(0, 5), (1, 1), (2, 1)] {
+            let resumed = Arc::clone(&resumed);
+            let resume = move |is_back: bool| resumed.lock().push((object, is_back));
+            outages.wait(store, None, Waiter { object, failures, resume: Box::new(resume) });
+        }
+        sleep(MIN_BACKOFF * 3 / 2).await;
+        outages.end(store, true);
+        assert_eq!(*resumed.lock(), [(2, false), (1, true), (0, true)]);
     }
 }

@@ -7,7 +7,7 @@ use fencedlock_core::api::WriteBoundary;
 use parking_lot::Mutex;
 
 use super::{
-    background::{BackgroundJobs, JobEvent, JobFailure, JobProgress},
+    background::{BackgroundJobs, JobFailure, JobProgress},
     outages::StoreId,
 };
 use crate::{
@@ -141,8 +141,7 @@ impl<R: Clone + Send + 'static> Run<'_, R> {
         queue: &Queue,
     ) {
         let (queue, key) = (queue.clone(), self.key.clone());
-        let wake =
-            move |event| if event == JobEvent::Resumed { queue.push_first(&key) } else { queue.push(&key) };
+        let wake = move |_| queue.push(&key);
         self.jobs.get_or_start(&self.key, self.id, StoreId::of(self.boundary), || work, wake);
     }
 }

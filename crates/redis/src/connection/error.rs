@@ -193,6 +193,10 @@ impl RedisFailure {
         Self::Other(StoreError::unreachable(message))
     }
 
+    pub(crate) fn busy(message: String) -> Self {
+        Self::Other(StoreError::busy(message))
+    }
+
     pub(crate) const fn driver_cause(&self) -> Option<DriverFault> {
         match self {
             Self::Command(source) | Self::Connect { source, .. } => Some(source.cause),

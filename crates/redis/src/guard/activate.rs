@@ -314,7 +314,7 @@ pub(crate) async fn activate(
             return Ok(FenceMove::Activated);
         }
     }
-    Err(RedisFailure::unreachable("the fence was changed concurrently on every attempt".to_owned()))
+    Err(RedisFailure::busy("the fence was changed concurrently on every attempt".to_owned()))
 }
 
 /// The number of former owners' users that mode Observe keeps. The limit keeps scans of the user list fast.

@@ -103,7 +103,7 @@ impl<'a> RedisCanary<'a> {
         {
             FenceMove::Activated | FenceMove::Unchanged => Ok(()),
             FenceMove::Superseded(..) => {
-                Err(RedisFailure::unreachable("another client is using the canary".to_owned()))
+                Err(RedisFailure::busy("another client is using the canary".to_owned()))
             }
         }
     }
