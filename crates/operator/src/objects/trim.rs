@@ -7,6 +7,8 @@
 
 use std::collections::BTreeMap;
 
+use fencedlock_core::api::{DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION};
+use fencedlock_rules::counts_reset::COUNTS_RESET_ANNOTATION;
 use futures::TryStreamExt;
 use http::Request;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -16,8 +18,10 @@ use serde_json::value::{RawValue, to_raw_value};
 /// The size up to which metadata stays whole, because that saves each status write a request. It has room for what
 /// kubectl, Helm and Argo CD add.
 const MAX_WHOLE_BYTES: usize = 2_048;
-/// The prefix of the annotations that decisions read.
-const OWN_PREFIX: &str = "fencedlock.dev/";
+/// The annotations that decisions read. Any other is missing from a large object.
+const READ_ANNOTATIONS: [&str; 4] = [COUNTS_RESET_ANNOTATION, DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION];
+/// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.
+const MAX_ANNOTATION_CHARS: usize = 1_024;
 /// The annotation that marks trimmed metadata. No stored object has it, because the name is invalid.
 const TRIMMED: &str = "(trimmed)";
 const METADATA: &[u8] = b"metadata";
@@ -122,9 +126,12 @@ fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
     if fields.values().map(|value| value.get().len()).sum::<usize>() > MAX_WHOLE_BYTES {
         fields.retain(|name, _| !["labels", "ownerReferences", "finalizers"].contains(name));
         let all = fields.get("annotations").map_or("{}", |annotations| annotations.get());
-        let mut own: Fields<'_> = serde_json::from_str(all).ok()?;
-        own.retain(|name, _| name.starts_with(OWN_PREFIX));
-        own.insert(TRIMMED, serde_json::from_str(r#""""#).ok()?);
+        let all: Fields<'_> = serde_json::from_str(all).ok()?;
+        let mut own = BTreeMap::from([(TRIMMED, String::new())]);
+        for (name, value) in all.into_iter().filter(|(name, _)| READ_ANNOTATIONS.contains(name)) {
+            let text: String = serde_json::from_str(value.get()).ok()?;
+            own.insert(name, text.chars().take(MAX_ANNOTATION_CHARS).collect());
+        }
         annotations = to_raw_value(&own).ok()?;
         fields.insert("annotations", &annotations);
     }
@@ -133,7 +140,6 @@ fn trimmed(metadata: &[u8]) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use fencedlock_core::api::{DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION};
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
@@ -184,5 +190,18 @@ mod tests {
         for text in ["404 page not found", "}}{", r#"{"metadata": {"name": }}"#] {
             assert_eq!(trim(text, 3), text);
         }
+    }
+
+    #[test]
+    fn own_annotations_are_kept_only_if_they_are_read_and_at_a_bounded_size() {
+        let long = "é".repeat(5_000);
+        let sent = json!({"metadata": {"annotations":
+            {"fencedlock.dev/notes": long, SHUT_OUT_ANNOTATION: long, COUNTS_RESET_ANNOTATION: "5@now"}}});
+        let cached: Value = trim(&sent.to_string(), 100).parse().unwrap();
+        let kept = "é".repeat(MAX_ANNOTATION_CHARS);
+        assert_eq!(
+            cached["metadata"]["annotations"],
+            json!({TRIMMED: "", SHUT_OUT_ANNOTATION: kept, COUNTS_RESET_ANNOTATION: "5@now"})
+        );
     }
 }
