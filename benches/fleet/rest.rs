@@ -9,15 +9,14 @@ use fencedlock_lab::bench::{
         Goal::{self, AtMost},
         Results,
     },
+    size::is_tiny,
 };
 use fencedlock_test_servers::postgres::{Server, connect};
 
 use crate::{
     fleet::{Fleet, Statuses},
     server::ServerProcesses,
-    settings,
-    shared_server::is_tiny,
-    start_control_plane,
+    settings, start_control_plane,
 };
 
 /// One `proof.interval`, in which each boundary is examined once.

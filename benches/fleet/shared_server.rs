@@ -13,6 +13,7 @@ use fencedlock_lab::{
             Goal::{self, AtMost},
             Results,
         },
+        size::sized,
     },
     plane::ControlPlane,
 };
@@ -30,24 +31,13 @@ use crate::{
 /// The most connections that the operator may have to one server.
 const CONNECTIONS: Goal = AtMost(24.0);
 
-/// Whether the scenarios run at a size that only shows that they work. They then save no results.
-pub fn is_tiny() -> bool {
-    std::env::var_os("FENCEDLOCK_BENCH_TINY").is_some()
-}
-
-fn save(results: &Results) {
-    if !is_tiny() {
-        results.write();
-    }
-}
-
 fn mysql_name(figure: &str) -> String {
     format!("{}_{figure}", if mysql::is_mariadb() { "mariadb" } else { "mysql" })
 }
 
 /// The number of boundaries, and of their namespaces.
 fn tenants() -> (usize, usize) {
-    if is_tiny() { (4, 2) } else { (80, 40) }
+    sized((80, 40), (4, 2))
 }
 
 /// Measures the most connections to a PostgreSQL server on which each namespace has a database.
@@ -71,7 +61,7 @@ pub async fn postgres_connections() {
     }
     assert!(peak > 0, "the server's log lists no connection of the operator");
     results.add("pg_tenants_connections", f64::from(peak), "connections", CONNECTIONS);
-    save(&results);
+    results.write();
 }
 
 /// Measures the most connections to a MySQL server on which all namespaces have the same user.
@@ -86,7 +76,7 @@ pub async fn mysql_connections() {
     exercise(&plane, &client, &locks, &mysql_name("tenants"), &mut results).await;
     let peak = peak_connections(&mut admin).await;
     results.add(&mysql_name("tenants_connections"), peak, "connections", CONNECTIONS);
-    save(&results);
+    results.write();
 }
 
 /// Starts the operator, takes all locks over at once, restarts the operator, and takes them over again during its start.
@@ -110,7 +100,7 @@ async fn exercise(plane: &ControlPlane, client: &Client, locks: &[Lock], name: &
 
 /// Measures how long a dropped trigger stays missing while every boundary of the server waits for an examination.
 pub async fn repair() {
-    let count = if is_tiny() { 3 } else { 100 };
+    let count = sized(100, 3);
     let (plane, client) = start_control_plane("bench-fleet-repair").await;
     let server = mysql::Server::with_options(&["--innodb-buffer-pool-size=128M"]);
     declare_mysql(&client, &server, count, 1).await;
@@ -145,7 +135,7 @@ pub async fn repair() {
     let mut results = Results::default();
     results.add(&mysql_name("fleet_repair_s"), dropped.elapsed().as_secs_f64(), "s", AtMost(30.0));
     operator.stop();
-    save(&results);
+    results.write();
 }
 
 /// Declares enforcing boundaries, each with a schema and a writer of its own.

@@ -8,7 +8,7 @@ use std::{
     sync::{Mutex, OnceLock, PoisonError},
 };
 
-use fencedlock_testkit::{repository, reserve_port, scratch_dir, tools::tool};
+use fencedlock_testkit::{eventually_blocking, repository, reserve_port, scratch_dir, tools::tool};
 use serde_json::Value;
 
 /// A running control plane.
@@ -213,16 +213,12 @@ impl ControlPlane {
     pub fn install_crds(&self) {
         let crds = repository().join("crds");
         self.kubectl(&["apply", "-f", crds.to_str().unwrap()], "");
-        self.kubectl(
-            &[
-                "wait",
-                "--for=condition=Established",
-                "--timeout=30s",
-                "crd/fencedlocks.fencedlock.dev",
-                "crd/writeboundaries.fencedlock.dev",
-            ],
-            "",
-        );
+        // `kubectl wait` fails on a CRD that has no conditions yet.
+        for crd in ["crd/fencedlocks.fencedlock.dev", "crd/writeboundaries.fencedlock.dev"] {
+            eventually_blocking("an established CRD", || {
+                self.try_kubectl(&["wait", "--for=condition=Established", "--timeout=5s", crd], "").0
+            });
+        }
     }
 
     /// The audit log entries for a user's completed requests.

@@ -106,9 +106,7 @@ pub(crate) async fn close_for_proof(context: &Context, session: &mut Session) ->
     session.lock(&lock, LOCK_WAIT).await?;
     let result = close(context, session).await;
     match session.unlock(&lock).await.and(result)? {
-        Some(blocker) => {
-            Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into())
-        }
+        Some(blocker) => Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into()),
         None => Ok(()),
     }
 }

@@ -19,7 +19,8 @@ use serde_json::value::{RawValue, to_raw_value};
 /// kubectl, Helm and Argo CD add.
 const MAX_WHOLE_BYTES: usize = 2_048;
 /// The annotations that decisions read. Any other is missing from a large object.
-const READ_ANNOTATIONS: [&str; 4] = [COUNTS_RESET_ANNOTATION, DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION];
+const READ_ANNOTATIONS: [&str; 4] =
+    [COUNTS_RESET_ANNOTATION, DRILL_ANNOTATION, FORGET_STANDBY_ANNOTATION, SHUT_OUT_ANNOTATION];
 /// The characters that are kept of each. Only the reason for a shut-out has a meaning beyond the first hundred.
 const MAX_ANNOTATION_CHARS: usize = 1_024;
 /// The annotation that marks trimmed metadata. No stored object has it, because the name is invalid.

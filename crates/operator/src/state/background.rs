@@ -113,8 +113,9 @@ impl From<String> for JobFailure {
 impl From<StoreError> for JobFailure {
     fn from(error: StoreError) -> Self {
         let fault = error.fault();
-        let is_outage =
-            fault.map_or(!error.is_busy() && !matches!(error, StoreError::Refused(_)), |fault| !fault.follows_login());
+        let is_outage = fault.map_or(!error.is_busy() && !matches!(error, StoreError::Refused(_)), |fault| {
+            !fault.follows_login()
+        });
         Self { fault, is_outage, ..error.to_string().into() }
     }
 }

@@ -144,7 +144,8 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
     let free = BUDGET.saturating_sub(connections(running, |_| true));
     let equal = || running.iter().filter(|other| other.request == *request);
     let of_kind = connections(running, |other| other == request) + request.connections;
-    let of_namespace = connections(running, |other| other.namespace == request.namespace) + request.connections;
+    let of_namespace =
+        connections(running, |other| other.namespace == request.namespace) + request.connections;
     // The fuller the server, the smaller the share. So several stalled namespaces still leave room for another.
     let is_within_share = match equal().count() {
         // A namespace's own slow work must not stop its takeovers, repairs and checks.
@@ -153,7 +154,8 @@ pub(super) fn decide(request: &Request, running: &[Running]) -> Decision {
         _ => of_namespace <= SHARE.min(free),
     };
     let is_in_takeover_room = request.work != Work::Takeover
-        && connections(running, |other| other.work != Work::Takeover) + request.connections > BUDGET - TAKEOVER_ROOM;
+        && connections(running, |other| other.work != Work::Takeover) + request.connections
+            > BUDGET - TAKEOVER_ROOM;
     let has_enough = equal().count() >= limits.operations
         || equal().filter(|other| !other.is_slow).count() >= limits.prompt
         || connections(running, |other| other.work == request.work) + request.connections

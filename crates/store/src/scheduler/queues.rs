@@ -56,7 +56,8 @@ impl State {
         // Many namespaces' checks would otherwise take each free connection before an examination has enough.
         let must_checks_wait = self.running.iter().any(|other| other.request.work == Work::Check)
             && self.queues.iter().any(|(request, _)| {
-                is_only_examination(request, &self.running) && decide(request, &self.running) != Decision::Skip
+                is_only_examination(request, &self.running)
+                    && decide(request, &self.running) != Decision::Skip
             });
         let mut is_reserved = false;
         self.queues.iter().position(|(request, _)| {
