@@ -53,7 +53,7 @@ impl Error {
     pub(crate) fn catalogue_busy() -> Self {
         let cause =
             "DDL holds an exclusive lock on a table, so the catalogue omits it. The operator will retry";
-        Self::Other(StoreError::unreachable(cause.to_owned()))
+        Self::Other(StoreError::busy(cause.to_owned()))
     }
 
     pub(crate) fn is_denied(&self) -> bool {

@@ -67,7 +67,7 @@ pub(crate) async fn mark_open(session: &mut Session, template: &Template) -> Res
     }
     let cause = "the guard is open, but its writes start their snapshot early until the transactions that were \
                  running have ended";
-    Err(StoreError::unreachable(cause.to_owned()).into())
+    Err(StoreError::busy(cause.to_owned()).into())
 }
 
 /// Whether a guard is installed, and neither removed nor open.

@@ -153,9 +153,7 @@ impl Postgres {
         let name = self.names.lock.rsplit('/').next().unwrap_or_default();
         if self.database.access().has_database_epochs(name).await?.is_some_and(|current| current != has_keys)
         {
-            return Err(StoreError::unreachable(format!(
-                "the coordinator of FencedLock {name:?} has changed"
-            )));
+            return Err(StoreError::busy(format!("the coordinator of FencedLock {name:?} has changed")));
         }
         Ok(())
     }
