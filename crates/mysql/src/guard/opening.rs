@@ -67,7 +67,7 @@ pub(crate) async fn mark_open(session: &mut Session, template: &Template) -> Res
     }
     let cause = "the guard is open, but its writes start their snapshot early until the transactions that were \
                  running have ended";
-    Err(StoreError::unreachable(cause.to_owned()).into())
+    Err(StoreError::busy(cause.to_owned()).into())
 }
 
 /// Whether a guard is installed, and neither removed nor open.
@@ -106,9 +106,7 @@ pub(crate) async fn close_for_proof(context: &Context, session: &mut Session) ->
     session.lock(&lock, LOCK_WAIT).await?;
     let result = close(context, session).await;
     match session.unlock(&lock).await.and(result)? {
-        Some(blocker) => {
-            Err(StoreError::unreachable(format!("closing the guard waits for {blocker}")).into())
-        }
+        Some(blocker) => Err(StoreError::busy(format!("closing the guard waits for {blocker}")).into()),
         None => Ok(()),
     }
 }
