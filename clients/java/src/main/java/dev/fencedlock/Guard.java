@@ -22,7 +22,7 @@ final class Guard {
 
     /** Throws unless the lock has no enforcing guard. Returns the holds that stand for an acquisition then. */
     List<Hold> skipFences(Keys keys) throws SQLException {
-        return connections.run(connection -> {
+        return connections.withoutTimeLimit().run(connection -> {
             FencingOff.permit(connection, keys.name);
             Server server = Server.of(connection);
             return keys.missing.stream().map(target -> new Hold(target, "", server, () -> null)).collect(Collectors.toList());

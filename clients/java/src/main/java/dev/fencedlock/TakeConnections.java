@@ -29,10 +29,21 @@ final class TakeConnections {
     private final FencedDataSource application;
     /** Null unless the application has provided one. */
     private final DataSource dedicated;
+    private final boolean hasTimeLimit;
 
     TakeConnections(FencedDataSource application, DataSource dedicated) {
+        this(application, dedicated, true);
+    }
+
+    private TakeConnections(FencedDataSource application, DataSource dedicated, boolean hasTimeLimit) {
         this.application = application;
         this.dedicated = dedicated;
+        this.hasTimeLimit = hasTimeLimit;
+    }
+
+    /** Returns a copy that waits for a full pool as long as the pool's own settings allow. */
+    TakeConnections withoutTimeLimit() {
+        return new TakeConnections(application, dedicated, false);
     }
 
     /** The limit for one pool's connections outside it. */
@@ -102,7 +113,7 @@ final class TakeConnections {
 
     /** Outside a transaction it waits like the hold's own statements, because no other thread can be waiting for this one's connection. */
     private Connection borrow() throws SQLException {
-        if (!isInsideTransaction()) {
+        if (!hasTimeLimit || !isInsideTransaction()) {
             return application.pool().getConnection();
         }
         TimeLimit limit = new TimeLimit(POOL_WAIT_SECONDS);
