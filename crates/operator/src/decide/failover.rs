@@ -194,7 +194,8 @@ pub(crate) fn apply(known: &ReplicationStatus, boundary: &WriteBoundary, seen: &
             command("recover", boundary)
         );
         let reason = Reason::Unproven(Obstacle::named(reason::RECOVERY_REQUIRED));
-        findings.push(Finding::new(reason, message).with_fix(fix("recover")));
+        let recover = fix("recover").map(|fix| fix.with_caution("Stop the writers of this lock first."));
+        findings.push(Finding::new(reason, message).with_fix(recover));
     }
 }
 
