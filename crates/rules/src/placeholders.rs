@@ -7,6 +7,8 @@ use fencedlock_core::api::{RiskAcceptance, WriteBoundarySpec};
 use crate::schema::FieldError;
 
 const MARKERS: [&str; 3] = ["TODO", "FIXME", "TBD"];
+/// The start of the request that `--fixes` appends to a reason. Any other note after a reason leaves it valid.
+const APPENDED: &str = "TODO: say why";
 
 /// Whether a text only stands in for one that somebody has yet to write.
 pub fn is_placeholder(text: &str) -> bool {
@@ -15,11 +17,12 @@ pub fn is_placeholder(text: &str) -> bool {
         let Some((start, rest)) = text.split_at_checked(marker.len()) else { return false };
         start == *marker && !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_')
             || start.eq_ignore_ascii_case(marker) && (rest.is_empty() || rest.starts_with(':'))
-            || text.match_indices(*marker).any(|(at, _)| text[at + marker.len()..].starts_with(':'))
     };
     MARKERS.iter().any(is_marked)
+        || text.contains(APPENDED)
         || matches!(text, "…" | "...")
-        || text.starts_with('<') && text.ends_with('>')
+        // An email address or a link may be in angle brackets too.
+        || text.starts_with('<') && text.ends_with('>') && !text.contains('@') && !text.contains("://")
 }
 
 /// The boundary's risk acceptance, unless it has a placeholder.
@@ -101,7 +104,15 @@ mod tests {
         {
             assert!(is_placeholder(text), "{text}");
         }
-        for text in ["todo lists are rebuilt", "the TODO table is a cache", "TODOS is a log", "é", "dba"] {
+        for text in [
+            "todo lists are rebuilt",
+            "the TODO table is a cache",
+            "TODOS is a log",
+            "é",
+            "dba",
+            "break-glass. TODO: remove in May",
+            "<ops@example.com>",
+        ] {
             assert!(!is_placeholder(text), "{text}");
         }
     }
