@@ -21,7 +21,8 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     let starts_with_fix = problems.first().is_some_and(|problem| problem.fix.is_some());
     // An addition becomes a patch only together with the object's present fields.
     let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
-    let needs_patch = fixes.any(|fix| fix.spec.is_some() || fix.helm_values.is_some());
+    let needs_patch =
+        fixes.any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
     html! {
         @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, now)) } } }
         @if let Some(finding) = finding {
@@ -58,7 +59,14 @@ fn describe(fix: &Fix) -> Markup {
     let scripts = [("Run this SQL", &fix.sql), ("Run", &fix.command)];
     let additions = [("Add to the spec", &fix.spec), ("Add to the Helm values", &fix.helm_values)];
     html! {
-        @if fix.accepts_risk { p.risk { "This fix accepts a risk instead of removing it." } }
+        @if let Some(caution) = &fix.caution {
+            p.risk { "Check first: " (text(caution)) }
+            @if fix.sql.is_some() && fix.spec.is_some() {
+                p.risk { "The addition to the spec is the alternative, which accepts the risk." }
+            }
+        } @else if fix.accepts_risk {
+            p.risk { "This fix accepts a risk instead of removing it." }
+        }
         @for (label, script) in scripts {
             @if let Some(script) = script { (labelled(label, &copyable_script(script))) }
         }
