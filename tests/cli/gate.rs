@@ -434,6 +434,12 @@ fn certain_faults_come_first() {
     let shared = repository("lock-excludes-nobody");
     shared.write("site/production.py", "CACHES = {'default': {'BACKEND': 'django_redis.cache.RedisCache'}}");
     assert!(!table(&shared).contains("excludes"));
+    let default = "<?php\nuse Symfony\\Component\\Lock\\Store\\InMemoryStore;\n\
+                   function run($locks = new LockFactory(new InMemoryStore())) { $locks->createLock('job'); }";
+    let injected = Project::new(&[("Job.php", default)]);
+    assert!(table(&injected).contains("excludes"));
+    injected.write("config/locks.php", "<?php\nreturn ['lock_store' => Lock\\Store\\RedisStore::class];");
+    assert!(!table(&injected).contains("excludes"));
 
     // Earlier releases recorded a disabled election as informational.
     let entry = r#"{"rule": "runs-more-than-once", "object": "Deployment default/app", "about": "main", "severity": "info"}"#;

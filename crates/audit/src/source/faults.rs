@@ -50,7 +50,11 @@ const SETTINGS: &[Setting] = &[
         language: Language::Php,
         library: Some("Symfony Lock"),
         word: "Lock\\Store",
-        choice: r"\bnew (?:(InMemoryStore|NullStore|FlockStore|SemaphoreStore)|\w+Store)\b",
+        choice: concat!(
+            r"\bnew (?:(InMemoryStore|NullStore|FlockStore|SemaphoreStore)|\w+Store)\b",
+            // A container may create any store whose class it is given.
+            r"|\b\w+Store::class\b",
+        ),
     },
     Setting {
         language: Language::Java,
