@@ -264,7 +264,7 @@ fn cannot_enforce(facts: &BoundaryVerdictInput<'_>, receiver: &str) -> BoundaryE
     let remedy = if facts.spec.declares(|kind| !kind.can_refuse) {
         "make repeated requests harmless (spec.external.idempotencyKey, ledger)"
     } else {
-        "see status.limits for the cause and the alternatives"
+        "use another receiver if you can"
     };
     match acceptance(facts.spec, LimitName::CannotEnforce, facts.now) {
         Acceptance::Valid(accepted) => BoundaryEvaluation {
@@ -486,7 +486,7 @@ fn unaccepted_limits_message(
 
 /// The cause of a limit at this boundary.
 pub(super) fn detail(findings: &Findings, limit: LimitName) -> &str {
-    known_cause(findings, limit).unwrap_or("see status.limits")
+    known_cause(findings, limit).unwrap_or("its cause was not recorded")
 }
 
 fn known_cause(findings: &Findings, limit: LimitName) -> Option<&str> {

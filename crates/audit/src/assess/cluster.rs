@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use fencedlock_catalog::findings::object::ObjectId;
 use fencedlock_core::{
-    api::{BoundaryAdditions, Problem},
+    api::{BoundaryAdditions, Problem, RefusalGroup},
     util::text::truncate_to_seconds,
 };
 use fencedlock_rules::installation::{
@@ -25,6 +25,8 @@ pub struct StatusTimes {
     written_at: Option<Timestamp>,
     /// A lock's `status.problems`.
     problems: Vec<Problem>,
+    /// A boundary's `status.refusals`.
+    refusals: Vec<RefusalGroup>,
 }
 
 impl StatusTimes {
@@ -34,6 +36,7 @@ impl StatusTimes {
         let is_lock = object["spec"].get("lockRef").is_none();
         Self {
             problems: if is_lock { additions.status.problems } else { Vec::new() },
+            refusals: additions.status.refusals,
             checked_at: additions.status.checked_at.map(|time| time.0),
             written_at: status_written_at(&entries.unwrap_or_default()),
         }
@@ -75,6 +78,8 @@ pub(super) struct ClusterFacts {
     pub(super) checked_at: ByName<Timestamp>,
     /// The recorded problems of each lock that has any.
     pub(super) problems: ByName<Vec<Problem>>,
+    /// The history of refusals of each boundary that has one.
+    pub(super) refusals: ByName<Vec<RefusalGroup>>,
 }
 
 impl ClusterFacts {
@@ -106,6 +111,8 @@ impl ClusterFacts {
         }
         let problems = times.iter().filter(|(_, times)| !times.problems.is_empty());
         let problems = problems.map(|(id, times)| (name(id), times.problems.clone())).collect();
-        Self { notes: installation.notes(&namespaces), checked_at, problems }
+        let refusals = times.iter().filter(|(_, times)| !times.refusals.is_empty());
+        let refusals = refusals.map(|(id, times)| (name(id), times.refusals.clone())).collect();
+        Self { notes: installation.notes(&namespaces), checked_at, problems, refusals }
     }
 }

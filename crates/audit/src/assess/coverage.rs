@@ -7,7 +7,7 @@ use fencedlock_catalog::findings::{
     catalogue as rule,
     object::{LocatedFinding, ObjectId},
 };
-use fencedlock_core::api::{Coverage, KeyFences, Problem, kinds::WriteBoundarySpecExt};
+use fencedlock_core::api::{Coverage, KeyFences, Problem, RefusalGroup, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::{
     coverage::{Guard, GuardId, declared_ids, evaluate, qualified_resource, rbac},
     fenced::Fencing,
@@ -30,6 +30,7 @@ pub struct Coverages {
     pub locks: ByName<Fencing>,
     warnings: ByName<Vec<Condition>>,
     problems: ByName<Vec<Problem>>,
+    refusals: ByName<Vec<RefusalGroup>>,
     reasons: ByName<String>,
     pub(crate) transitions: LeaseTransitions,
     pub(crate) traits: WorkloadTraits,
@@ -82,6 +83,11 @@ impl Coverages {
         self.problems.get(&(lock.namespace.clone(), lock.name.clone())).map_or(&[], Vec::as_slice)
     }
 
+    /// The history of the writes that a boundary refused.
+    pub(crate) fn refusals(&self, namespace: &Arc<str>, boundary: &str) -> &[RefusalGroup] {
+        self.refusals.get(&(namespace.clone(), boundary.into())).map_or(&[], Vec::as_slice)
+    }
+
     /// The reason for the operator's verdict on a lock that has recorded problems.
     pub(crate) fn recorded_reason(&self, lock: &ObjectId) -> Option<&str> {
         self.reasons.get(&(lock.namespace.clone(), lock.name.clone())).map(String::as_str)
@@ -94,6 +100,7 @@ impl Coverages {
         self.locks.extend(other.locks);
         self.warnings.extend(other.warnings);
         self.problems.extend(other.problems);
+        self.refusals.extend(other.refusals);
         self.reasons.extend(other.reasons);
         self.transitions.extend(other.transitions);
         self.traits.extend(other.traits);
@@ -105,10 +112,15 @@ impl Coverages {
         boundaries: &Boundaries,
         checked_at: ByName<Timestamp>,
         problems: ByName<Vec<Problem>>,
+        refusals: ByName<Vec<RefusalGroup>>,
     ) -> Self {
         let warnings = locks.iter().filter_map(|(name, lock)| {
-            let conditions: Vec<_> =
-                recorded::warnings(lock.object.as_ref()?.status.as_ref()?).cloned().collect();
+            let status = lock.object.as_ref()?.status.as_ref()?;
+            let explained = |condition: &Condition| Condition {
+                message: recorded::explanation(status, condition).to_owned(),
+                ..condition.clone()
+            };
+            let conditions: Vec<_> = recorded::warnings(status).map(explained).collect();
             (!conditions.is_empty()).then(|| (name.clone(), conditions))
         });
         let reasons = problems.keys().filter_map(|name| {
@@ -128,6 +140,7 @@ impl Coverages {
             warnings: warnings.collect(),
             reasons: reasons.collect(),
             problems,
+            refusals,
             ..Self::default()
         }
     }

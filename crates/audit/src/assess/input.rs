@@ -101,7 +101,7 @@ impl AuditInput {
         let Self { scope, locks, boundaries, inventory, findings, cluster } = self;
         let accounts = FencedAccounts::new(&locks, &boundaries, &inventory);
         let mut coverages = if options.is_cluster {
-            Coverages::recorded(&locks, &boundaries, cluster.checked_at, cluster.problems)
+            Coverages::recorded(&locks, &boundaries, cluster.checked_at, cluster.problems, cluster.refusals)
         } else {
             Coverages::evaluate(&locks, &boundaries, &accounts, &inventory)
         };

@@ -240,7 +240,7 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
         |(condition, reason)| OwnerUnique {
             status: Truth::of(&condition.status),
             reason,
-            message: condition.message.clone(),
+            message: status.map_or("", |status| recorded::explanation(status, condition)).to_owned(),
         },
     )
 }
@@ -248,8 +248,9 @@ fn owner_uniqueness(status: Option<&FencedLockStatus>) -> OwnerUnique {
 /// Returns the reason and message if the operator recorded an epoch regression.
 fn epoch_regression(status: &FencedLockStatus) -> Option<(&'static str, String)> {
     let condition = find(&status.conditions, conditions::lock::EPOCH_MONOTONIC)?;
-    (Truth::of(&condition.status) == Truth::False)
-        .then(|| Some((reason::known(&condition.reason)?, condition.message.clone())))?
+    (Truth::of(&condition.status) == Truth::False).then(|| {
+        Some((reason::known(&condition.reason)?, recorded::explanation(status, condition).to_owned()))
+    })?
 }
 
 /// Returns the reason and message if the operator recorded that the current owner's grant is blocked or
@@ -262,7 +263,9 @@ fn blocked_grant(status: &FencedLockStatus) -> Option<(&'static str, String)> {
         .as_ref()
         .is_some_and(|owner| matches!(owner.grant, OwnerGrant::Blocked | OwnerGrant::Revoked))
         || matches!(condition.reason.as_str(), reason::FLOOR_NOT_APPLIED | reason::TAKES_REFUSED);
-    is_stuck.then(|| Some((reason::known(&condition.reason)?, condition.message.clone())))?
+    is_stuck.then(|| {
+        Some((reason::known(&condition.reason)?, recorded::explanation(status, condition).to_owned()))
+    })?
 }
 
 /// Compares the computed verdict with the one in the status. The worse one wins: the operator has more

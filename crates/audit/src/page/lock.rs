@@ -12,7 +12,7 @@ use super::{
     document::PageMode,
     html::{isolated, text},
     owners, problems,
-    refusals::{self, Refusal},
+    refusals::{self, Entry, Refusal},
     timeline::Timeline,
     view::LockView,
 };
@@ -40,16 +40,17 @@ pub(super) struct PageContext<'a> {
 struct History<'a> {
     /// `None` without a recorded term, or if each key has an owner of its own.
     timeline: Option<Timeline<'a>>,
-    refusals: Vec<Refusal<'a>>,
+    totals: Vec<Refusal>,
+    refusals: Vec<Entry<'a>>,
 }
 
 impl<'a> History<'a> {
-    fn of(lock: &'a EvaluatedLock, context: &PageContext<'_>) -> Self {
-        let refusals = refusals::recorded(&lock.boundaries);
+    fn of(lock: &'a EvaluatedLock, context: &PageContext<'a>) -> Self {
+        let totals = refusals::totals(&lock.boundaries);
         let ownership = lock.ownership.as_deref().filter(|_| !is_keyed(lock, context));
-        let timeline = ownership
-            .and_then(|ownership| Timeline::new(ownership, &lock.boundaries, &refusals, context.now));
-        Self { timeline, refusals }
+        let timeline =
+            ownership.and_then(|ownership| Timeline::new(ownership, &lock.boundaries, &totals, context.now));
+        Self { timeline, totals, refusals: refusals::recorded(lock, context.coverages) }
     }
 
     fn is_empty(&self) -> bool {
@@ -133,7 +134,7 @@ fn summary(view: &LockView<'_>, history: &History<'_>, context: &PageContext<'_>
         }
         " "
         span { (owner_summary(lock, context)) } " "
-        span.strip { (owners::strip(history.timeline.as_ref(), &history.refusals)) }
+        span.strip { (owners::strip(history.timeline.as_ref(), &history.totals)) }
     }
 }
 

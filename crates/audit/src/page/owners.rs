@@ -12,10 +12,10 @@ use super::{
 };
 
 /// Renders all terms in one line, with a mark for each refusal, and the totals.
-pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal<'_>]) -> Markup {
+pub(super) fn strip(timeline: Option<&Timeline<'_>>, refusals: &[Refusal]) -> Markup {
     let lanes = timeline.map_or(&[][..], |timeline| timeline.lanes.as_slice());
     // A term keeps the count of the one that follows it. Where it does, a boundary's report would repeat it.
-    let is_kept = |refusal: &Refusal<'_>| {
+    let is_kept = |refusal: &Refusal| {
         lanes.windows(2).any(|pair| pair[0].term.refused.is_some() && pair[1].term.epoch == refusal.epoch)
     };
     let reported = refusals.iter().filter(|refusal| !is_kept(refusal)).map(|refusal| refusal.count);

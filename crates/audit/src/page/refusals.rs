@@ -1,50 +1,92 @@
 //! Lists and renders the writes that a lock's boundaries refused.
 
-use fencedlock_core::{epoch::Epoch, util::text::age};
+use std::cmp::Reverse;
+
+use fencedlock_core::{
+    api::{RefusalCause, RefusedWrites},
+    epoch::Epoch,
+    util::text::age,
+};
+use fencedlock_rules::refusals::history;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::html::{isolated, utc};
-use crate::assess::details::EvaluatedBoundary;
+use crate::assess::{coverage::Coverages, details::EvaluatedBoundary, input::EvaluatedLock};
 
-/// Writes that one boundary refused.
+/// All writes that one boundary refused at one epoch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Refusal<'a> {
-    pub(super) boundary: &'a str,
-    /// The epoch that the boundary was at.
+pub(super) struct Refusal {
     pub(super) epoch: Epoch,
     /// The time of the last one.
     pub(super) at: Timestamp,
     pub(super) count: u64,
-    /// True for a former owner, and false for a client without a claim. `None` if the status does not tell.
-    pub(super) had_claim: Option<bool>,
-    pub(super) login: Option<&'a str>,
-    /// The store's description of the last one.
-    pub(super) detail: Option<&'a str>,
 }
 
-/// The refusals in the statuses of a lock's boundaries. The page reads them nowhere else.
-pub(super) fn recorded(boundaries: &[EvaluatedBoundary]) -> Vec<Refusal<'_>> {
-    let refusals = boundaries.iter().filter_map(|boundary| {
-        let refused = boundary.seen.as_ref()?.refused.as_ref()?;
-        Some(Refusal {
-            boundary: &boundary.name,
-            epoch: refused.epoch,
-            at: refused.at.0,
+/// An entry in a lock's history of refusals.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entry<'a> {
+    boundary: &'a str,
+    epoch: Option<Epoch>,
+    /// The time of the last write.
+    at: Option<Timestamp>,
+    count: u64,
+    cause: RefusalCause,
+    logins: &'a [String],
+    /// The store's description of the last write.
+    detail: Option<&'a str>,
+}
+
+fn total(boundary: &EvaluatedBoundary) -> Option<&RefusedWrites> {
+    boundary.seen.as_ref()?.refused.as_ref()
+}
+
+/// Each boundary's total, which the timeline adds to the counts of earlier terms. It cannot use [`recorded`],
+/// because writes without a claim have no epoch there, and would be counted twice.
+pub(super) fn totals(boundaries: &[EvaluatedBoundary]) -> Vec<Refusal> {
+    let totals = boundaries.iter().filter_map(total);
+    totals.map(|total| Refusal { epoch: total.epoch, at: total.at.0, count: total.count }).collect()
+}
+
+/// A lock's history of refusals, latest first. A boundary without a history, as in Redis, gives its total.
+pub(super) fn recorded<'a>(lock: &'a EvaluatedLock, coverages: &'a Coverages) -> Vec<Entry<'a>> {
+    let mut entries = Vec::new();
+    for boundary in lock.boundaries.iter().filter(|boundary| boundary.judged.is_some()) {
+        let (name, refused) = (&*boundary.name, total(boundary));
+        let groups = coverages.refusals(&lock.id.namespace, name);
+        for entry in history([(name, groups)]) {
+            let group = entry.group;
+            let at = group.last_at.as_ref().map(|time| time.0);
+            let latest = refused.filter(|refused| Some(refused.at.0) == at);
+            entries.push(Entry {
+                boundary: name,
+                epoch: group.epoch,
+                at,
+                count: group.count,
+                cause: group.cause,
+                logins: &group.logins,
+                detail: latest.and_then(|refused| refused.last.as_deref()),
+            });
+        }
+        entries.extend(refused.filter(|_| groups.is_empty()).map(|refused| Entry {
+            boundary: name,
+            epoch: Some(refused.epoch),
+            at: Some(refused.at.0),
             count: refused.count,
-            had_claim: None,
-            login: None,
+            cause: RefusalCause::Unknown,
+            logins: &[],
             detail: refused.last.as_deref(),
-        })
-    });
-    refusals.collect()
+        }));
+    }
+    entries.sort_by_key(|entry| Reverse(entry.at));
+    entries
 }
 
 pub(super) fn write_count(count: u64) -> String {
     if count == 1 { "1 write".to_owned() } else { format!("{count} writes") }
 }
 
-pub(super) fn render(refusals: &[Refusal<'_>], now: Timestamp) -> Markup {
+pub(super) fn render(refusals: &[Entry<'_>], now: Timestamp) -> Markup {
     html! {
         @if !refusals.is_empty() {
             ul.refusals aria-label="Refused writes" { @for refusal in refusals { (item(refusal, now)) } }
@@ -52,19 +94,21 @@ pub(super) fn render(refusals: &[Refusal<'_>], now: Timestamp) -> Markup {
     }
 }
 
-fn item(refusal: &Refusal<'_>, now: Timestamp) -> Markup {
+fn item(refusal: &Entry<'_>, now: Timestamp) -> Markup {
+    // A refused former owner is the product at work. A client without a claim is locked out.
+    let lacks_claim = refusal.cause == RefusalCause::NoClaim;
     html! {
-        // A refused former owner is the product at work. A client without a claim is locked out.
-        li class=[(refusal.had_claim == Some(false)).then_some("bad")] {
+        li class=[lacks_claim.then_some("bad")] {
             b { (write_count(refusal.count)) " refused" }
-            @match refusal.had_claim {
-                Some(true) => { " from a former owner" }
-                Some(false) => { " without a claim" }
-                None => {}
-            }
-            @if let Some(login) = refusal.login { ", login " (isolated(login)) "," }
+            @if refusal.cause == RefusalCause::FormerOwner { " from a former owner" }
+            @if lacks_claim { " without a claim" }
+            @for login in refusal.logins { ", login " (isolated(login)) }
+            @if !refusal.logins.is_empty() { "," }
             " at " (isolated(refusal.boundary)) " "
-            small { "epoch " (refusal.epoch) ", " (age(refusal.at, now)) " ago, " (utc(refusal.at)) " UTC" }
+            small {
+                @if let Some(epoch) = refusal.epoch { "epoch " (epoch) ", " }
+                @if let Some(at) = refusal.at { (age(at, now)) " ago, " (utc(at)) " UTC" }
+            }
             @if let Some(detail) = refusal.detail { p { "Latest: " (isolated(detail)) } }
         }
     }

@@ -98,7 +98,7 @@ impl<'a> Timeline<'a> {
     pub(super) fn new(
         ownership: &'a Ownership,
         boundaries: &[EvaluatedBoundary],
-        refusals: &[Refusal<'_>],
+        refusals: &[Refusal],
         now: Timestamp,
     ) -> Option<Self> {
         let terms: Vec<_> = ownership.terms.iter().rev().collect();

@@ -44,7 +44,9 @@ pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Prob
     for condition in rollback.into_iter().chain(recorded::warnings(status)) {
         let is_known = problems.iter().any(|known| known.reason == condition.reason)
             || has_store_problem && condition.type_ == on_lock::REACHABLE;
-        problems.extend((!is_known).then(|| Problem::new(&condition.reason, &condition.message)));
+        problems.extend(
+            (!is_known).then(|| Problem::new(&condition.reason, recorded::explanation(status, condition))),
+        );
     }
     problems.extend(unexplained_verdict(status, &problems));
     list::sort(&mut problems, |problem| {
@@ -126,7 +128,7 @@ fn stopped_owner(status: &FencedLockStatus, known: &[Problem]) -> Option<Problem
     };
     let message = match owner.waits_for.as_ref().filter(|_| known.iter().any(is_cause)) {
         Some(boundary) => format!("the lock's owner cannot start until write boundary {boundary:?} is fixed"),
-        None => condition.message.clone(),
+        None => recorded::explanation(status, condition).to_owned(),
     };
     Some(Problem::new(&condition.reason, message))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use fencedlock_core::api::{BoundaryVerdict, Fenced, Verdict, conditions::reason};
 
 use super::*;
-use crate::page::{protection::Protection, refusals};
+use crate::page::protection::Protection;
 
 fn save(name: &str, page: &str) {
     if let Some(directory) = env::var_os("PAGES") {
@@ -155,14 +155,18 @@ fn a_trial_is_no_alarm_but_hides_no_fault() {
 
 #[test]
 fn a_refusal_names_its_source_and_login() {
-    let lock = assess(&samples()[0], true).locks.swap_remove(0);
-    let recorded = refusals::recorded(&lock.boundaries)[0];
-    for (had_claim, expected) in [
-        (true, "<li><b>3 writes refused</b> from a former owner, login <bdi>&lt;app&gt;</bdi>"),
-        (false, "<li class=\"bad\"><b>3 writes refused</b> without a claim, login"),
+    let mut objects = samples().swap_remove(0);
+    objects[1]["status"]["refusals"] = json!([
+        {"cause": "FormerOwner", "count": 2, "epoch": 42, "logins": ["<app>"], "lastAt": "2026-12-04T11:58:10Z"},
+        {"cause": "NoClaim", "count": 1, "logins": ["web"], "lastAt": "2026-12-04T11:57:30Z"}]);
+    let page = cluster_page(&objects, "", PageMode::Served);
+    for once in [
+        "<li><b>2 writes refused</b> from a former owner, login <bdi>&lt;app&gt;</bdi>",
+        "<li class=\"bad\"><b>1 write refused</b> without a claim, login <bdi>web</bdi>",
+        "Latest: ",
+        "15 refused",
     ] {
-        let refusal = refusals::Refusal { had_claim: Some(had_claim), login: Some("<app>"), ..recorded };
-        let list = refusals::render(&[refusal], now()).into_string();
-        assert!(list.contains(expected) && list.contains("2026-12-04 11:58:10 UTC"), "{list}");
+        assert_eq!(page.matches(once).count(), 1, "{once} in {page}");
     }
+    assert!(!page.contains("3 writes refused"), "{page}");
 }

@@ -29,7 +29,7 @@ fn lay_out<'a>(
     boundaries: &[EvaluatedBoundary],
     now: Timestamp,
 ) -> Option<Timeline<'a>> {
-    Timeline::new(ownership, boundaries, &refusals::recorded(boundaries), now)
+    Timeline::new(ownership, boundaries, &refusals::totals(boundaries), now)
 }
 
 fn assert_spans_ordered(lane: &Lane<'_>) {
