@@ -21,7 +21,8 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     let starts_with_fix = problems.first().is_some_and(|problem| problem.fix.is_some());
     // An addition becomes a patch only together with the object's present fields.
     let mut fixes = problems.iter().filter_map(|problem| problem.fix.as_ref());
-    let needs_patch = fixes.any(|fix| fix.spec.is_some() || fix.helm_values.is_some());
+    let needs_patch =
+        fixes.any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
     html! {
         @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, now)) } } }
         @if let Some(finding) = finding {
@@ -54,23 +55,47 @@ fn item(problem: &Problem, now: Timestamp) -> Markup {
     }
 }
 
+/// Renders a fix. If it needs a decision, each line has a prefix that disables it.
 fn describe(fix: &Fix) -> Markup {
-    let scripts = [("Run this SQL", &fix.sql), ("Run", &fix.command)];
-    let additions = [("Add to the spec", &fix.spec), ("Add to the Helm values", &fix.helm_values)];
+    let needs_edit = fix.accepts_risk || fix.caution.is_some();
+    let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
+    let scripts = [("Run this SQL", "-- ", &fix.sql), ("Run", "echo Skipped || ", &fix.command)];
+    let spec_label = if fix.caution.is_some() && fix.sql.is_some() {
+        "Or accept the risk, and add to the spec"
+    } else {
+        "Add to the spec"
+    };
+    let changes = [
+        (spec_label, &fix.spec),
+        ("Apply this JSON Patch", &fix.json_patch),
+        ("Add to the Helm values", &fix.helm_values),
+    ];
     html! {
-        @if fix.accepts_risk { p.risk { "This fix accepts a risk instead of removing it." } }
-        @for (label, script) in scripts {
-            @if let Some(script) = script { (labelled(label, &copyable_script(script))) }
+        @if needs_edit {
+            p.risk {
+                @if let Some(caution) = &fix.caution {
+                    "Check first: " (isolated(caution))
+                } @else {
+                    "This fix accepts a risk instead of removing it."
+                }
+                " If you agree, remove the prefix that disables each line, and replace every TODO."
+            }
         }
-        @for (label, addition) in additions {
-            @if let Some(addition) = addition { (labelled(label, &html! { p.next { code { (text(addition)) } } })) }
+        @for (label, prefix, script) in scripts {
+            @if let Some(script) = script { (labelled(label, &copyable_script(disabled(prefix), script))) }
+        }
+        @for (label, change) in changes {
+            @if let Some(change) = change {
+                (labelled(label, &html! { p.next { code { (disabled("# ")) (text(change)) } } }))
+            }
         }
     }
 }
 
 /// Renders several lines with one copy button.
-fn copyable_script(script: &str) -> Markup {
-    let script = script.lines().map(text).collect::<Vec<_>>().join("\n");
+fn copyable_script(prefix: &str, script: &str) -> Markup {
+    let script =
+        script.lines().map(|line| text(format_args!("{prefix}{line}"))).collect::<Vec<_>>().join("\n");
     html! {
         p.next { code { (script) } " " button.copy type="button" aria-label={ "Copy " (script) } { "Copy" } }
     }

@@ -461,7 +461,18 @@ fn problems_appear_with_their_fixes() {
         &json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "boundary": "db", "fix": fix}]),
     );
     for expected in
-        ["<li><b>BypassFound</b>", "accepts a risk", "<code>exemptRoles</code>", " --fixes</code>"]
+        ["<li><b>BypassFound</b>", "accepts a risk", "<code># exemptRoles</code>", " --fixes</code>"]
+    {
+        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+    }
+}
+
+#[test]
+fn a_fix_that_needs_a_decision_is_disabled() {
+    let fix = json!({"sql": "A;\nB;", "command": "c", "jsonPatch": "[]", "caution": "a guess", "acceptsRisk": true});
+    let page = page_with_problems(&json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "fix": fix}]));
+    for expected in
+        ["Check first: <bdi>a guess", "<code>-- A;\n-- B;<", "<code>echo Skipped || c<", "<code># []<"]
     {
         assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
     }
