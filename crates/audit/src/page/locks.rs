@@ -17,7 +17,10 @@ use super::{
     overview::{PageSection, Tone, headline},
     view::{self, LockView},
 };
-use crate::assess::{coverage::Coverages, input::Assessment};
+use crate::{
+    assess::{coverage::Coverages, input::Assessment},
+    inventory::is_undeclared,
+};
 
 /// Up to this number of locks, their timelines start expanded.
 const SHORT_PAGE: usize = 5;
@@ -48,7 +51,7 @@ pub fn render(
             p {
                 @if let Some(scope) = &assessment.scope { (isolated(scope)) ": " }
                 (plural(assessment.locks.len(), "declared lock")) ", "
-                (assessment.unclassified.len()) " undeclared. As of " (utc(now)) " UTC"
+                (undeclared_count(assessment)) " undeclared. As of " (utc(now)) " UTC"
             }
             @for warning in &assessment.unread { p.notice dir="auto" { (text(warning)) } }
             (counts::render(&locks, mode))
@@ -64,6 +67,12 @@ pub fn render(
     let context = PageContext { coverages, now, mode, is_short: locks.len() <= SHORT_PAGE };
     let content = content(&locks, &other_findings, filter, &context);
     document::render(&title, mode, &header, &content).into_string()
+}
+
+/// Locks in source code appear only as findings, and a lock whose rule is turned off has none.
+fn undeclared_count(assessment: &Assessment) -> usize {
+    let reported = assessment.findings.iter().filter(|located| is_undeclared(located.finding.rule));
+    reported.count().max(assessment.unclassified.len())
 }
 
 fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {

@@ -258,6 +258,13 @@ fn headline_reflects_the_worst_lock() {
 }
 
 #[test]
+fn the_header_counts_undeclared_locks_that_are_only_findings() {
+    let mut assessment = assess(&cluster(), true);
+    assessment.unclassified.clear();
+    assert!(page(&assessment, "", PageMode::File).contains(", 1 undeclared."));
+}
+
+#[test]
 fn draining_grant_is_not_marked_as_a_problem() {
     for (grant, expected) in
         [("Draining", "<small>Draining for 2m"), ("Blocked", "<small class=\"bad\">Blocked for 2m")]
