@@ -69,9 +69,12 @@ pub(super) fn urgency(reason: &str) -> Priority {
 
 /// Sorts by urgency. `is_violated` says whether a problem's boundary is `Violated`.
 pub(super) fn sort(problems: &mut [Problem], is_violated: impl Fn(&Problem) -> bool) {
+    let has_bypass = problems.iter().any(|problem| problem.reason == reason::BYPASS_FOUND);
     problems.sort_by_key(|problem| match problem.reason.as_str() {
-        reason::BYPASS_FOUND if is_violated(problem) => Priority::Danger,
-        reason => urgency(reason),
+        reason::BYPASS_FOUND if is_violated(problem) => (Priority::Danger, false),
+        // A lock-out follows a bypass. Without one it precedes the gaps, which a good verdict can have too.
+        reason::WRITES_WITHOUT_CLAIM if has_bypass => (Priority::Gap, true),
+        reason => (urgency(reason), false),
     });
 }
 
@@ -107,4 +110,21 @@ pub fn bounded(mut problems: Vec<Problem>, bounds: Bounds) -> Vec<Problem> {
         problems.extend((omitted > 0).then(|| Problem::new(reason::MORE_PROBLEMS, message)));
     }
     problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lockout_follows_a_bypass_and_precedes_other_gaps() {
+        for [first, second] in [
+            [reason::BYPASS_FOUND, reason::WRITES_WITHOUT_CLAIM],
+            [reason::WRITES_WITHOUT_CLAIM, reason::WRITER_NOT_LISTED],
+        ] {
+            let mut problems = [Problem::new(second, "m"), Problem::new(first, "m")];
+            sort(&mut problems, |_| false);
+            assert_eq!(problems[0].reason, first);
+        }
+    }
 }
