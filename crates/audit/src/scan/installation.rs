@@ -43,9 +43,11 @@ async fn operator_leases(client: &Client) -> Result<Vec<OperatorLease>, String> 
         let api = Api::<Deployment>::namespaced(client.clone(), &home);
         let params = ListParams::default().labels(heartbeat::DEPLOYMENT_SELECTOR);
         // A team may not list them, but a chart without a heartbeat does not let it read that either.
-        let deployments = listed("deployments", api.list(&params)).await.into_iter().flatten();
-        let earlier = deployments.filter(heartbeat::runs_without_heartbeat);
-        operators.extend(earlier.map(|deployment| OperatorLease::of_deployment(&deployment)));
+        let Ok(deployments) = listed("deployments", api.list(&params)).await else { continue };
+        for dated in leases.iter().filter(|dated| dated.expired_at().is_some()) {
+            let earlier = heartbeat::rolled_back(&dated.lease, &deployments.items);
+            operators.extend(earlier.map(OperatorLease::of_deployment));
+        }
     }
     Ok(operators)
 }

@@ -52,6 +52,29 @@ pub fn runs_without_heartbeat(deployment: &Deployment) -> bool {
         && !deployment.annotations().contains_key(POLICIES_ANNOTATION)
 }
 
+/// The Deployment of a heartbeat's own release, if it [`runs_without_heartbeat`]. A release is recognised by its
+/// namespace and those that it serves. If several match, none of them may be one that sends a heartbeat.
+pub fn rolled_back<'a>(heartbeat: &Lease, deployments: &'a [Deployment]) -> Option<&'a Deployment> {
+    let is_own = |deployment: &&Deployment| {
+        deployment.metadata.namespace == heartbeat.metadata.namespace
+            && metadata(&served_namespaces(deployment)).name == heartbeat.metadata.name
+    };
+    let own: Vec<_> = deployments.iter().filter(is_own).collect();
+    if own.iter().any(|deployment| deployment.annotations().contains_key(POLICIES_ANNOTATION)) {
+        return None;
+    }
+    own.into_iter().find(|deployment| runs_without_heartbeat(deployment))
+}
+
+fn served_namespaces(deployment: &Deployment) -> Vec<String> {
+    let pods = deployment.spec.iter().filter_map(|spec| spec.template.spec.as_ref());
+    let containers = pods.flat_map(|pod| &pod.containers);
+    let mut variables = containers.flat_map(|container| container.env.iter().flatten());
+    let variable = variables.find(|variable| variable.name == "FENCEDLOCK_NAMESPACES");
+    let list = variable.and_then(|variable| variable.value.as_deref()).unwrap_or_default();
+    list.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
 /// An operator's heartbeat, or the Lease of its leader election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorLease {
@@ -136,6 +159,8 @@ pub(super) fn liveness<'a>(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn at(second: i64) -> Timestamp {
@@ -182,6 +207,24 @@ mod tests {
             ),
         ] {
             assert_eq!(liveness(&leases, "shop", Some(at(written_at))), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn only_the_rollback_of_its_own_release_explains_an_expired_heartbeat() {
+        let deployment = |served: &str, annotation: &str| -> Deployment {
+            let container = json!({"name": "c", "env": [{"name": "FENCEDLOCK_NAMESPACES", "value": served}]});
+            let deployment = json!({"metadata": {"annotations": {annotation: ""}}, "status": {"readyReplicas": 1},
+                "spec": {"selector": {}, "template": {"spec": {"containers": [container]}}}});
+            serde_json::from_value(deployment).unwrap()
+        };
+        let heartbeat = Lease { metadata: metadata(&["a".to_owned(), "b".to_owned()]), spec: None };
+        for (case, deployments, expected) in [
+            ("own release", vec![deployment("b,a", "old")], true),
+            ("other namespaces", vec![deployment("c", "old")], false),
+            ("second release", vec![deployment("a,b", "old"), deployment("a,b", POLICIES_ANNOTATION)], false),
+        ] {
+            assert_eq!(rolled_back(&heartbeat, &deployments).is_some(), expected, "{case}");
         }
     }
 }
