@@ -130,7 +130,7 @@ impl<'a> PlannedLock<'a> {
             |document: &str| parse_value(document).is_some_and(|value| value["spec"]["mode"] == "Observe");
         if text.split("\n---\n").any(observes) {
             let until = self.now.checked_add(TRIAL_PERIOD).unwrap_or(self.now).strftime("%Y-%m-%d");
-            let annotation = format!("{}: \"until {until}: on trial in mode Observe\"", trial_annotation());
+            let annotation = format!("{}: \"until {until}: {}\"", trial_annotation(), suppress::TRIAL_REASON);
             text = text.replacen(
                 "\nspec:\n",
                 &format!("\n    {annotation} # remove this with the switch\nspec:\n"),

@@ -2,14 +2,15 @@
 
 use std::{fmt::Write as _, time::Duration};
 
+use fencedlock_catalog::findings::{catalogue::BOUNDARY_NOT_PROVEN, suppress};
 use fencedlock_core::{
     api::{
-        Fenced, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt, Verdict,
-        WriteBoundary,
+        Fenced, FencedLock, FencedLockStatus, Fix, FixExt, LimitName, LockClass, Problem, ProblemExt,
+        Verdict, WriteBoundary,
         conditions::reason,
         kinds::{ObserveBehaviour, WriteBoundarySpecExt},
     },
-    util::text::{age, printable},
+    util::text::{age, printable, shell_quoted},
 };
 use fencedlock_rules::{
     coverage::catch_all,
@@ -80,7 +81,7 @@ pub(super) fn with_own_checks(
         if let Readiness::Safe(_) = readiness {
             "mode Observe refuses no writes, and the switch is safe: set spec.mode to Enforce"
                 .clone_into(&mut problem.message);
-            problem.fix = Fix::spec(&json!({"mode": "Enforce"}));
+            problem.fix = switch_to_enforce(&details.lock);
         } else if details
             .boundaries
             .iter()
@@ -89,10 +90,24 @@ pub(super) fn with_own_checks(
             "mode Observe refuses no writes, and this store counts none: set spec.mode to Enforce once every worker \
              runs under fencedlock run"
                 .clone_into(&mut problem.message);
-            problem.fix = Fix::spec(&json!({"mode": "Enforce"})).map(|fix| fix.with_caution(UNCOUNTED));
+            problem.fix = switch_to_enforce(&details.lock).map(|fix| fix.with_caution(UNCOUNTED));
         }
     }
     problems
+}
+
+/// The switch also removes the suppression that `init` added, because that would hide a failed proof from the audit.
+fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
+    let mut fix = Fix::spec(&json!({"mode": "Enforce"}))?;
+    let annotation = format!("{}{}", suppress::PREFIX, BOUNDARY_NOT_PROVEN.id);
+    if lock.annotations().get(&annotation).is_some_and(|value| value.ends_with(suppress::TRIAL_REASON)) {
+        fix.command = Some(format!(
+            "kubectl annotate fencedlock {} -n {} {annotation}-",
+            shell_quoted(&lock.name_any()),
+            shell_quoted(&lock.namespace().unwrap_or_default())
+        ));
+    }
+    Some(fix)
 }
 
 /// Whether the boundary has a working guard whose switch can never be shown to be safe.

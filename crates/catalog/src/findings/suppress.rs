@@ -20,6 +20,9 @@ use super::{AuditFinding, Rule, catalogue};
 /// The prefix of a suppression annotation. The rule ID follows it.
 pub const PREFIX: &str = "fencedlock.dev/suppress.";
 
+/// The reason of the suppression that `fencedlock init` adds for mode Observe. The switch to Enforce removes it.
+pub const TRIAL_REASON: &str = "on trial in mode Observe";
+
 /// A time-limited suppression of one rule on one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Suppression {
