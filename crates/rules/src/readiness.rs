@@ -34,6 +34,8 @@ pub struct ReadinessInput<'a> {
     pub lock: &'a FencedLockStatus,
     /// The boundary's `status.unlistedWriters`.
     pub unlisted: Option<&'a UnlistedWriters>,
+    /// The boundary's `status.lastClaimAt`.
+    pub last_claim_at: Option<Timestamp>,
     /// For a ServiceAccount boundary, what its pods show, or why they could not be read.
     pub trial: Option<&'a Result<Trial, String>>,
     /// Writes that are older than this are ignored.
@@ -180,6 +182,10 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
             "the writes since the reset may not be counted yet: try again in {delay:?}"
         ));
     }
+    // A guard that has recorded no claim needs none when it is new either, or it has the limit `NoClaimSeen`.
+    if reset.zip(input.last_claim_at).is_some_and(|(reset, claimed)| claimed <= reset.at) {
+        return unknown("no worker has been seen since the reset: let one write, and run fencedlock drill");
+    }
     if activated.is_some_and(|at| !is_older(at.0, delay, now)) {
         return unknown(&format!("the latest owner's writes may not be counted yet: try again in {delay:?}"));
     }
@@ -247,7 +253,7 @@ mod tests {
         };
         let mut boundary = json!({"metadata": {"generation": 2},
             "spec": {"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Observe"},
-            "status": {"observedGeneration": 2, "reason": "Observing", "limits": [],
+            "status": {"observedGeneration": 2, "reason": "Observing", "limits": [], "lastClaimAt": null,
                 "conditions": [condition("GuardInstalled", "True"), condition("Proven", "False"),
                     condition("WritersListed", "True")],
                 "fence": {"epoch": 1, "holder": "w", "activatedAt": "2026-12-01T11:00:00Z"},
@@ -255,10 +261,19 @@ mod tests {
         for (pointer, value) in edits {
             *boundary.pointer_mut(pointer).unwrap() = value;
         }
+        let last_claim_at = boundary["status"]["lastClaimAt"].as_str().map(|time| time.parse().unwrap());
         let boundary = serde_json::from_value(boundary).unwrap();
         let now = "2026-12-01T12:00:00Z".parse().unwrap();
         let lock = &FencedLockStatus::default();
-        assess(&ReadinessInput { boundary: &boundary, lock, unlisted: None, trial: None, since, now })
+        assess(&ReadinessInput {
+            boundary: &boundary,
+            lock,
+            unlisted: None,
+            last_claim_at,
+            trial: None,
+            since,
+            now,
+        })
     }
 
     #[test]
@@ -300,6 +315,17 @@ mod tests {
         assert!(
             matches!(after_reset("11:58:00"), Some(Readiness::Safe(text)) if text.contains("since the reset"))
         );
+    }
+
+    #[test]
+    fn a_claim_before_the_reset_is_no_evidence() {
+        let annotations = json!({"fencedlock.dev/counts-reset": "5@2026-12-01T11:58:00Z"});
+        for (claimed, is_safe) in [("2026-12-01T11:57:00Z", false), ("2026-12-01T11:58:30Z", true)] {
+            let metadata = json!({"generation": 2, "annotations": annotations});
+            let readiness =
+                assess_with_all([("/metadata", metadata), ("/status/lastClaimAt", json!(claimed))], None);
+            assert_eq!(matches!(readiness, Some(Readiness::Safe(_))), is_safe, "{readiness:?}");
+        }
     }
 
     #[test]

@@ -127,10 +127,18 @@ pub(super) fn readiness(
 ) -> Vec<(String, Readiness)> {
     let assessed = details.boundaries.iter().filter_map(|boundary| {
         let name = boundary.name_any();
-        let unlisted =
-            details.additions.get(&name).and_then(|additions| additions.status.unlisted_writers.as_ref());
-        let input =
-            ReadinessInput { boundary, lock: status, unlisted, trial: details.trials.get(&name), since, now };
+        let added = details.additions.get(&name).map(|additions| &additions.status);
+        let unlisted = added.and_then(|added| added.unlisted_writers.as_ref());
+        let last_claim_at = added.and_then(|added| added.last_claim_at.as_ref()).map(|time| time.0);
+        let input = ReadinessInput {
+            boundary,
+            lock: status,
+            unlisted,
+            last_claim_at,
+            trial: details.trials.get(&name),
+            since,
+            now,
+        };
         Some((name.clone(), readiness::assess(&input)?))
     });
     assessed.collect()
