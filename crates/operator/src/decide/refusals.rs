@@ -47,7 +47,11 @@ pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditi
     }
     let (counts, login) = match detail {
         RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, new.count)], None),
-        RefusalDetail::Last { has_claim, login } => {
+        // A crash raises the counter by up to 32, and leaves the record of the last real refusal as it was.
+        RefusalDetail::Last { server_start: Some(start), .. } if was_read_before(new.boundary, *start) => {
+            (vec![(RefusalCause::Unknown, new.count)], None)
+        }
+        RefusalDetail::Last { has_claim, login, .. } => {
             let cause = if *has_claim { RefusalCause::FormerOwner } else { RefusalCause::NoClaim };
             (vec![(cause, new.count)], login.as_deref())
         }
@@ -74,6 +78,14 @@ pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditi
         events.extend(record(&mut additions.refusals, group).then_some(event));
     }
     events
+}
+
+/// Whether the last reading of the counter that the recorded status dates is earlier than `time`.
+fn was_read_before(boundary: &WriteBoundary, time: Timestamp) -> bool {
+    let Some(status) = &boundary.status else { return false };
+    let proven = status.proof.as_ref().map(|proof| proof.proven_at.0);
+    let counted = status.refused.as_ref().map(|refused| refused.at.0);
+    proven.max(counted).is_some_and(|read| read < time)
 }
 
 fn event(boundary: &str, group: &RefusalGroup) -> EventDraft {
@@ -119,7 +131,8 @@ mod tests {
 
     #[test]
     fn new_refusals_get_the_cause_that_their_guard_records() {
-        let last = |has_claim| RefusalDetail::Last { has_claim, login: Some("app".into()) };
+        let last =
+            |has_claim| RefusalDetail::Last { has_claim, login: Some("app".into()), server_start: None };
         let mixed = [
             "FormerOwnerRefused 3 writes of a former owner during epoch 7",
             "WritesWithoutClaim 1 write without a claim",
@@ -150,6 +163,17 @@ mod tests {
     fn the_counts_of_mode_observe_are_no_refusals() {
         for (mode, before) in [("Observe", json!({})), ("Enforce", json!({"observed": {}}))] {
             assert_eq!(read(mode, &before, RefusalDetail::Unclaimed(5)), (Vec::new(), Some(5)), "{mode}");
+        }
+    }
+
+    #[test]
+    fn a_rise_across_a_restart_has_no_known_cause() {
+        let before = json!({"proof": {"provenAt": "1970-01-01T00:01:00Z", "server": "s", "guard": "g"}});
+        for (second, reason) in [(30, "WritesWithoutClaim"), (90, "WritesRefused")] {
+            let server_start = Timestamp::from_second(second).ok();
+            let detail = RefusalDetail::Last { has_claim: false, login: None, server_start };
+            let (notes, _) = read("Enforce", &before, detail);
+            assert!(notes[0].starts_with(reason), "{notes:?}");
         }
     }
 }

@@ -56,8 +56,14 @@ pub(crate) async fn last_refused(
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
-    let detail = claimed
-        .map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last { has_claim, login: role.clone() });
+    // The server's ID is its start time in seconds, with a fraction.
+    let second = session.server_id.split('.').next().and_then(|second| second.parse().ok());
+    let server_start = second.and_then(|second| Timestamp::from_second(second).ok());
+    let detail = claimed.map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last {
+        has_claim,
+        login: role.clone(),
+        server_start,
+    });
     let Some(role) = role else { return Ok((None, detail)) };
     let application = if application.is_empty() { String::new() } else { format!(" ({application})") };
     let claim = match (claim, claimed) {

@@ -65,7 +65,7 @@ pub enum RefusalDetail {
     #[default]
     Unknown,
     /// It records the last write. The login is `None` if it no longer exists.
-    Last { has_claim: bool, login: Option<String> },
+    Last { has_claim: bool, login: Option<String>, server_start: Option<Timestamp> },
     /// It has refused this many writes without a claim.
     Unclaimed(u64),
 }
