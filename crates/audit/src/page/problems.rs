@@ -55,30 +55,47 @@ fn item(problem: &Problem, now: Timestamp) -> Markup {
     }
 }
 
+/// Renders a fix. If it needs a decision, each line has a prefix that disables it.
 fn describe(fix: &Fix) -> Markup {
-    let scripts = [("Run this SQL", &fix.sql), ("Run", &fix.command)];
-    let additions = [("Add to the spec", &fix.spec), ("Add to the Helm values", &fix.helm_values)];
+    let needs_edit = fix.accepts_risk || fix.caution.is_some();
+    let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
+    let scripts = [("Run this SQL", "-- ", &fix.sql), ("Run", "echo Skipped || ", &fix.command)];
+    let spec_label = if fix.caution.is_some() && fix.sql.is_some() {
+        "Or accept the risk, and add to the spec"
+    } else {
+        "Add to the spec"
+    };
+    let changes = [
+        (spec_label, &fix.spec),
+        ("Apply this JSON Patch", &fix.json_patch),
+        ("Add to the Helm values", &fix.helm_values),
+    ];
     html! {
-        @if let Some(caution) = &fix.caution {
-            p.risk { "Check first: " (text(caution)) }
-            @if fix.sql.is_some() && fix.spec.is_some() {
-                p.risk { "The addition to the spec is the alternative, which accepts the risk." }
+        @if needs_edit {
+            p.risk {
+                @if let Some(caution) = &fix.caution {
+                    "Check first: " (isolated(caution))
+                } @else {
+                    "This fix accepts a risk instead of removing it."
+                }
+                " If you agree, remove the prefix that disables each line, and replace every TODO."
             }
-        } @else if fix.accepts_risk {
-            p.risk { "This fix accepts a risk instead of removing it." }
         }
-        @for (label, script) in scripts {
-            @if let Some(script) = script { (labelled(label, &copyable_script(script))) }
+        @for (label, prefix, script) in scripts {
+            @if let Some(script) = script { (labelled(label, &copyable_script(disabled(prefix), script))) }
         }
-        @for (label, addition) in additions {
-            @if let Some(addition) = addition { (labelled(label, &html! { p.next { code { (text(addition)) } } })) }
+        @for (label, change) in changes {
+            @if let Some(change) = change {
+                (labelled(label, &html! { p.next { code { (disabled("# ")) (text(change)) } } }))
+            }
         }
     }
 }
 
 /// Renders several lines with one copy button.
-fn copyable_script(script: &str) -> Markup {
-    let script = script.lines().map(text).collect::<Vec<_>>().join("\n");
+fn copyable_script(prefix: &str, script: &str) -> Markup {
+    let script =
+        script.lines().map(|line| text(format_args!("{prefix}{line}"))).collect::<Vec<_>>().join("\n");
     html! {
         p.next { code { (script) } " " button.copy type="button" aria-label={ "Copy " (script) } { "Copy" } }
     }

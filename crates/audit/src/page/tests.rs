@@ -258,6 +258,13 @@ fn headline_reflects_the_worst_lock() {
 }
 
 #[test]
+fn the_header_counts_undeclared_locks_that_are_only_findings() {
+    let mut assessment = assess(&cluster(), true);
+    assessment.unclassified.clear();
+    assert!(page(&assessment, "", PageMode::File).contains(", 1 undeclared."));
+}
+
+#[test]
 fn draining_grant_is_not_marked_as_a_problem() {
     for (grant, expected) in
         [("Draining", "<small>Draining for 2m"), ("Blocked", "<small class=\"bad\">Blocked for 2m")]
@@ -461,7 +468,18 @@ fn problems_appear_with_their_fixes() {
         &json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "boundary": "db", "fix": fix}]),
     );
     for expected in
-        ["<li><b>BypassFound</b>", "accepts a risk", "<code>exemptRoles</code>", " --fixes</code>"]
+        ["<li><b>BypassFound</b>", "accepts a risk", "<code># exemptRoles</code>", " --fixes</code>"]
+    {
+        assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
+    }
+}
+
+#[test]
+fn a_fix_that_needs_a_decision_is_disabled() {
+    let fix = json!({"sql": "A;\nB;", "command": "c", "jsonPatch": "[]", "caution": "a guess", "acceptsRisk": true});
+    let page = page_with_problems(&json!([{"reason": "BypassFound", "message": HOSTILE_TEXT, "fix": fix}]));
+    for expected in
+        ["Check first: <bdi>a guess", "<code>-- A;\n-- B;<", "<code>echo Skipped || c<", "<code># []<"]
     {
         assert!(page.contains(expected), "{expected:?} is missing in\n{page}");
     }
