@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the campaign of faults (docs/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--locks LIST] [--faults LIST] [--defect NAME]
+# Runs the campaign of faults (docs/development/campaign.md) with what it needs: usage: campaign.sh --seed N --steps M [--all] [--locks LIST] [--faults LIST] [--defect NAME]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds what a release consists of, into target/dist, and publishes nothing. The same commit and settings give the same bytes.
-# docs/releasing.md describes the settings, and what else the bytes depend on.
+# docs/development/releasing.md describes the settings, and what else the bytes depend on.
 #
 # usage: [REGISTRY=…] [URL=…] [HOMEPAGE=…] [PROGRAMS=DIRECTORY] [HELM=PATH] hack/dist.sh
 set -euo pipefail

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Pushes the image and the chart of target/dist to REGISTRY, and signs them and the checksums if SIGN is set. What is published already is left
-# alone. If the registry has this version with other content, nothing is pushed. docs/releasing.md describes the settings.
+# alone. If the registry has this version with other content, nothing is pushed. docs/development/releasing.md describes the settings.
 #
 # usage: REGISTRY=… hack/publish.sh [--check]      --check only checks the settings and the checkout, before the long build
 set -euo pipefail

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034 # the scripts that source this use the variables
-# The settings and names that the release scripts share. docs/releasing.md describes the settings. This also runs in macOS's Bash 3.
+# The settings and names that the release scripts share. docs/development/releasing.md describes the settings. This also runs in macOS's Bash 3.
 export LC_ALL=C
 
 die() { echo "$(basename "$0" .sh): $*" >&2; exit 1; }

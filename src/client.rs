@@ -74,7 +74,7 @@ pub mod elect {
 
 pub mod grant {
     //! Determines the epoch (fencing token) granted to an acquisition of the Lease, and whether it is still valid
-    //! (docs/design.md, Grants). Does no I/O.
+    //! (docs/development/design.md, Grants). Does no I/O.
 
     pub use fencedlock_client::lease::grant::{GrantStatus, grant_status};
     #[doc(hidden)]

@@ -2,12 +2,12 @@
 //! no client, clock or I/O. The operator, the tests and the model call the same functions.
 //!
 //! Start with `grant::decide`. This module must not access the cluster or evaluate Lease expiry, which the
-//! operator never decides (docs/design.md, Terms).
+//! operator never decides (docs/development/design.md, Terms).
 
 pub use fencedlock_core::epoch::{Epoch, EpochError, EpochFloor, Holder, HolderError};
 
 pub mod claim {
-    //! Formats claims: the strings that identify the epoch and holder of a write (docs/design.md, Grants).
+    //! Formats claims: the strings that identify the epoch and holder of a write (docs/development/design.md, Grants).
 
     pub use fencedlock_core::epoch::claim::{claim, pgoptions, prefix, redis_user};
 }
@@ -34,7 +34,7 @@ pub mod pod {
 }
 
 pub mod recent {
-    //! Tracks the pods of former owners, to detect a process that reacquires the lock (docs/design.md,
+    //! Tracks the pods of former owners, to detect a process that reacquires the lock (docs/development/design.md,
     //! Contracts). A guard that identifies owners by pod cannot distinguish two terms of one process: a delayed
     //! request from the earlier term could overwrite the writes of an owner in between.
     //!
@@ -83,7 +83,7 @@ pub mod reserve {
 }
 
 pub mod revoke {
-    //! Revocations: a term that is fenced although its owner still renews its Lease (docs/design.md, Recovery).
+    //! Revocations: a term that is fenced although its owner still renews its Lease (docs/development/design.md, Recovery).
     //!
     //! Start with [`RevocationStatus`]. The decision logic is in `grant::decide`.
 
@@ -92,7 +92,7 @@ pub mod revoke {
 
 pub mod term {
     //! Detects terms, periods of uninterrupted ownership by one holder, from the fields of a Lease
-    //! (docs/design.md, Terms).
+    //! (docs/development/design.md, Terms).
     //!
     //! Start with [`step`]. This module must not compute expiry: Lease times are compared for equality, never
     //! against a clock.

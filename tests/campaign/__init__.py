@@ -1,1 +1,1 @@
-"""A campaign of faults against a small world of real servers: see docs/campaign.md."""
+"""A campaign of faults against a small world of real servers: see docs/development/campaign.md."""

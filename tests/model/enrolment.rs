@@ -1,4 +1,4 @@
-//! A model of how boundaries are enrolled in a lock's status, using the production rules (docs/design.md,
+//! A model of how boundaries are enrolled in a lock's status, using the production rules (docs/development/design.md,
 //! Enrolment).
 //!
 //! One boundary is created, switched between modes, deleted and recreated. The lock changes owner and can

@@ -1,4 +1,4 @@
-//! A model of the handover at a ServiceAccount boundary: close, confirm, drain and open (docs/design.md).
+//! A model of the handover at a ServiceAccount boundary: close, confirm, drain and open (docs/development/design.md).
 //!
 //! Two API servers follow the Role's revisions with any delay, but never go back. Two operators can restart
 //! at any time, and can act for any earlier grant or on any earlier revision of the Role, which covers every

@@ -425,7 +425,7 @@ impl State {
         self.begin_ownership(worker, self.processes[worker as usize].pod + 1);
     }
 
-    /// The grant that this worker may take now, by the rule of docs/design.md, Grants.
+    /// The grant that this worker may take now, by the rule of docs/development/design.md, Grants.
     fn grant_for(&self, worker: Worker, defect: Defect) -> Option<Granted> {
         let process = self.processes[worker as usize];
         let grant =

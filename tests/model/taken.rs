@@ -1,4 +1,4 @@
-//! A model of a lock outside Kubernetes, whose owners take the fences themselves (docs/design.md, Locks
+//! A model of a lock outside Kubernetes, whose owners take the fences themselves (docs/development/design.md, Locks
 //! outside Kubernetes).
 //!
 //! Three workers follow the steps of docs/lock-services.md, and may stall between any two. The lock can

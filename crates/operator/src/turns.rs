@@ -1,4 +1,4 @@
-//! Decides which of the objects that are due is reconciled next (docs/design.md, Sharing the operator). Pure: the
+//! Decides which of the objects that are due is reconciled next (docs/development/design.md, Sharing the operator). Pure: the
 //! caller passes the time.
 
 use std::{

@@ -1,5 +1,5 @@
 //! What the boundaries with the same connection settings share: connections, and the reads that concern
-//! the whole database (docs/design.md, Many boundaries in one database).
+//! the whole database (docs/development/design.md, Many boundaries in one database).
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 

@@ -64,7 +64,7 @@ pub struct PodRequirements {
 /// Evaluates whether the holder is a single run of a single process.
 ///
 /// A container that started after the lock was acquired may be the restarted owner or a sidecar. This is
-/// reported but starts no term (docs/design.md, Terms). The times are comparable because they come from one
+/// reported but starts no term (docs/development/design.md, Terms). The times are comparable because they come from one
 /// node's clock.
 pub fn evaluate(
     holder: Option<&Holder>,

@@ -1,4 +1,4 @@
-//! The limits and coverage of a ServiceAccount boundary (docs/design.md, Controllers). The operator and the
+//! The limits and coverage of a ServiceAccount boundary (docs/development/design.md, Controllers). The operator and the
 //! offline audit share these rules.
 
 use fencedlock_core::{

@@ -69,7 +69,7 @@ pub enum Activation {
 }
 
 /// Applies an activation to a fence and returns the result and the new fence. A fence only moves up, and
-/// never changes its holder within an epoch (docs/design.md, Grants).
+/// never changes its holder within an epoch (docs/development/design.md, Grants).
 pub fn step(fence: Option<&Fence>, epoch: Epoch, holder: Option<&Holder>) -> (Activation, Fence) {
     let desired = Fence { epoch, holder: holder.cloned() };
     match fence {
@@ -79,7 +79,7 @@ pub fn step(fence: Option<&Fence>, epoch: Epoch, holder: Option<&Holder>) -> (Ac
     }
 }
 
-/// Whether a managed guard admits a write: its epoch and holder must equal the fence's (docs/design.md,
+/// Whether a managed guard admits a write: its epoch and holder must equal the fence's (docs/development/design.md,
 /// Grants). A missing fence, or one without a holder, refuses every write.
 pub fn admits(fence: Option<&Fence>, epoch: u64, holder: &str) -> bool {
     fence.is_some_and(|f| f.epoch.get() == epoch && f.holder.as_ref().is_some_and(|h| h.as_str() == holder))

@@ -1,5 +1,5 @@
 //! Determines the epoch (fencing token) granted to an acquisition of the Lease, and whether it is still valid
-//! (docs/design.md, Grants). Does no I/O.
+//! (docs/development/design.md, Grants). Does no I/O.
 
 use fencedlock_core::{
     api::{FencedLockStatus, OwnerGrant, Verdict},

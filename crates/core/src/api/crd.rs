@@ -60,7 +60,7 @@ const IMMUTABLE: &str = "self == oldSelf";
 
 /// The CEL validation rules of both CRDs.
 pub const RULES: &[Rule] = &[
-    // --- FencedLock: the transitions of epoch and grant (docs/design.md, Invariants 1 and 2)
+    // --- FencedLock: the transitions of epoch and grant (docs/development/design.md, Invariants 1 and 2)
     Rule {
         plural: LOCKS,
         at: "",

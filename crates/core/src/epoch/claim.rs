@@ -1,4 +1,4 @@
-//! Formats claims: the strings that identify the epoch and holder of a write (docs/design.md, Grants).
+//! Formats claims: the strings that identify the epoch and holder of a write (docs/development/design.md, Grants).
 
 use std::fmt::Display;
 

@@ -1,4 +1,4 @@
-//! Decides the current holder's epoch and whether it may be used (docs/design.md, Epochs and Grants).
+//! Decides the current holder's epoch and whether it may be used (docs/development/design.md, Epochs and Grants).
 //!
 //! Start with [`decide`], which computes the next epoch and grant from the lock's status and the Lease. The
 //! caller records the result by compare-and-swap, activates the boundaries, and calls [`Grant::activated`].
@@ -142,7 +142,7 @@ impl GrantDecision {
 /// Methods of [`GrantDecision`] that are not part of its released API.
 pub trait GrantDecisionExt {
     /// Mints an extra epoch, so that an unused one is available to close the fences: to move them to an epoch
-    /// without a holder (docs/design.md, Grants). A grant, which must be pending, moves to the new epoch.
+    /// without a holder (docs/development/design.md, Grants). A grant, which must be pending, moves to the new epoch.
     /// Changes nothing if no epoch can be minted.
     ///
     /// Like a revocation, this does not wait for a fence that is unreadable or implausible, which would leave
@@ -402,7 +402,7 @@ fn with_pod_uid(grant: &Grant, pod_uid: Option<&str>) -> Grant {
 }
 
 /// Whether the recorded term, the in-memory epoch or a fence shows that the cluster was rolled back
-/// (docs/design.md, Recovery).
+/// (docs/development/design.md, Recovery).
 fn is_rolled_back(input: &GrantInput<'_>, lease: &LeaseView) -> bool {
     let status = input.epoch.map_or(0, Epoch::get);
     let read_is_old = recorded_term(input).is_some_and(|record| term::is_older(lease, record.term));

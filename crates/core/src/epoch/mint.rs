@@ -1,4 +1,4 @@
-//! Minting: the next epoch lies above everything that was ever issued for the lock (docs/design.md, Epochs).
+//! Minting: the next epoch lies above everything that was ever issued for the lock (docs/development/design.md, Epochs).
 //!
 //! Start with [`next`]. An epoch is never derived from a count, a list length, a generation,
 //! `leaseTransitions` or a clock.

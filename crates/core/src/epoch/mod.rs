@@ -2,7 +2,7 @@
 //! no client, clock or I/O. The operator, the tests and the model call the same functions.
 //!
 //! Start with `grant::decide`. This module must not access the cluster or evaluate Lease expiry, which the
-//! operator never decides (docs/design.md, Terms).
+//! operator never decides (docs/development/design.md, Terms).
 
 pub mod claim;
 pub mod grant;

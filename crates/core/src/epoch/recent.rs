@@ -1,4 +1,4 @@
-//! Tracks the pods of former owners, to detect a process that reacquires the lock (docs/design.md,
+//! Tracks the pods of former owners, to detect a process that reacquires the lock (docs/development/design.md,
 //! Contracts). A guard that identifies owners by pod cannot distinguish two terms of one process: a delayed
 //! request from the earlier term could overwrite the writes of an owner in between.
 //!

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::epoch::term::TermRecordExt;
 
-/// A grant, or the revocation that took its place. A status never has both (docs/design.md, Recovery).
+/// A grant, or the revocation that took its place. A status never has both (docs/development/design.md, Recovery).
 #[derive(Clone, Copy, Debug)]
 pub enum OwnerRecord<'a> {
     /// The holder has an epoch.

@@ -1,5 +1,5 @@
 //! Plans recovery after a restore: finds the side that is behind, and computes the new epoch floor
-//! (docs/design.md, Recovery). Pure.
+//! (docs/development/design.md, Recovery). Pure.
 //!
 //! Start with [`plan`]. This module must never lower an epoch, floor or fence.
 

@@ -1,4 +1,4 @@
-//! Revocations: a term that is fenced although its owner still renews its Lease (docs/design.md, Recovery).
+//! Revocations: a term that is fenced although its owner still renews its Lease (docs/development/design.md, Recovery).
 //!
 //! Start with [`RevocationStatus`]. The decision logic is in `grant::decide`.
 

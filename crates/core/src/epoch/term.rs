@@ -1,5 +1,5 @@
 //! Detects terms, periods of uninterrupted ownership by one holder, from the fields of a Lease
-//! (docs/design.md, Terms).
+//! (docs/development/design.md, Terms).
 //!
 //! Start with [`step`]. This module must not compute expiry: Lease times are compared for equality, never
 //! against a clock.
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::holder::{Holder, HolderError};
 
 /// After this many consecutive terms that differ only in `leaseTransitions` and `acquireTime`, the client is
-/// assumed to rewrite both at each renewal, and they begin no more terms for this holder (docs/design.md,
+/// assumed to rewrite both at each renewal, and they begin no more terms for this holder (docs/development/design.md,
 /// Terms).
 pub const MAX_SAME_HOLDER_STEPS: u8 = 3;
 
@@ -179,7 +179,7 @@ impl TermRecordExt for TermRecord<'_> {
     }
 }
 
-/// The rule (docs/design.md, Terms) by which a new term began.
+/// The rule (docs/development/design.md, Terms) by which a new term began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TermRule {
     /// No holder was recorded: the first acquisition, or one after a release (rule 3).
@@ -205,7 +205,7 @@ pub enum TermChange {
     Begins(TermRule),
 }
 
-/// Compares the current holder and Lease with the last record (docs/design.md, Terms). `record` is `None` if
+/// Compares the current holder and Lease with the last record (docs/development/design.md, Terms). `record` is `None` if
 /// the lock had no holder. Identities are compared byte for byte, without prefix rules or case folding.
 pub fn step(
     record: Option<TermRecord<'_>>,

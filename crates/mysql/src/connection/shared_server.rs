@@ -1,4 +1,4 @@
-//! What the boundaries with the same connection settings share (docs/design.md, Many boundaries on one MySQL server).
+//! What the boundaries with the same connection settings share (docs/development/design.md, Many boundaries on one MySQL server).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Maintains what the procedure `enter` needs to check a transaction (docs/design.md, MySQL).
+//! Maintains what the procedure `enter` needs to check a transaction (docs/development/design.md, MySQL).
 //!
 //! `enter` may not start a snapshot, so it learns the mode from a locking read. A lock's row in `check_modes` is for
 //! that alone: no take touches it, and a change of it waits for the open transactions. Without the row, `enter` ignores

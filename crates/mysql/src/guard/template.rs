@@ -1,4 +1,4 @@
-//! Names and renders the objects of a guard (docs/design.md, MySQL).
+//! Names and renders the objects of a guard (docs/development/design.md, MySQL).
 
 use fencedlock_core::{
     api::{GuardMode, MySqlBoundary, MySqlBoundaryExt},

@@ -285,7 +285,7 @@ fn epoch(fence: Option<&Fence>) -> Option<Epoch> {
 }
 
 /// Whether two statuses differ only because workers have taken more keys. With `epochs: Database` they do so
-/// all the time, so that alone must not cause a status write (docs/design.md, Invariant 5).
+/// all the time, so that alone must not cause a status write (docs/development/design.md, Invariant 5).
 fn only_keys_were_taken(before: &WriteBoundaryStatus, next: &WriteBoundaryStatus) -> bool {
     before.keys.zip(next.keys).is_some_and(|(before, next)| before.applied_floor == next.applied_floor)
         && before.fence.as_ref().is_some_and(|fence| Some(fence.epoch) <= epoch(next.fence.as_ref()))

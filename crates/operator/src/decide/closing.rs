@@ -1,4 +1,4 @@
-//! Closes fences on a former owner whose successor cannot be admitted (docs/design.md, Grants).
+//! Closes fences on a former owner whose successor cannot be admitted (docs/development/design.md, Grants).
 //!
 //! A fence never changes its holder within an epoch. So closing needs an epoch of its own, above the former
 //! owner's and below the successor's.

@@ -1,4 +1,4 @@
-//! The rules for guards whose boundary or lock is deleted (docs/design.md, Deleting a boundary or a lock). Pure.
+//! The rules for guards whose boundary or lock is deleted (docs/development/design.md, Deleting a boundary or a lock). Pure.
 
 use fencedlock_core::api::{
     BoundaryVerdict, DeletionPolicy, Extended, FencedLock, GuardMode, StoreIdExt, WriteBoundary,

@@ -1,4 +1,4 @@
-//! Enrolment ensures that no grant skips a proven boundary (docs/design.md, Enrolment).
+//! Enrolment ensures that no grant skips a proven boundary (docs/development/design.md, Enrolment).
 //!
 //! A grant is written by compare-and-swap on the lock's status, so the writing replica has seen every
 //! boundary listed there. A boundary reports its proven contract only once it is listed.

@@ -1,4 +1,4 @@
-//! The rule for standbys and promotions, for every kind of store (docs/design.md, Standbys and promotions). Pure.
+//! The rule for standbys and promotions, for every kind of store (docs/development/design.md, Standbys and promotions). Pure.
 //!
 //! [`observe`] adds a backend's reading to what is remembered, [`settle`] applies what users have declared since,
 //! and [`apply`] turns the result into findings.

@@ -70,7 +70,7 @@ pub struct LockDecision {
 /// A read that is required before a decision may be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequiredRead {
-    /// Uncached reads of the Lease and the reservation: epoch or grant would change (docs/design.md, Terms).
+    /// Uncached reads of the Lease and the reservation: epoch or grant would change (docs/development/design.md, Terms).
     FreshReads,
     /// An uncached read of the lock, then of the Lease and the reservation. Epochs are reserved before the
     /// status is written, so a stale lock would waste a block of them.
@@ -78,7 +78,7 @@ pub enum RequiredRead {
     /// A read of the fences: an epoch would be minted, or an activation found a higher fence.
     Fences,
     /// An uncached list of the boundaries: the status may omit one that a grant must wait for
-    /// (docs/design.md, Enrolment), or a stale copy may fake or hide a rollback.
+    /// (docs/development/design.md, Enrolment), or a stale copy may fake or hide a rollback.
     FreshBoundaries,
 }
 
@@ -577,7 +577,7 @@ fn lists_all_boundaries(observed: &LockSnapshot, before: &FencedLockStatus, next
     !may_miss_one && enrolment::retains_all(&before.boundaries, &next.boundaries)
 }
 
-/// The first boundary whose unreadable fence prevents minting (docs/design.md, Epochs). Non-blocking
+/// The first boundary whose unreadable fence prevents minting (docs/development/design.md, Epochs). Non-blocking
 /// boundaries are skipped: if their fence is higher, their activation detects it.
 fn unreadable_fence(observed: &LockSnapshot) -> Option<(&str, UnreadFence)> {
     observed.boundaries.iter().filter(|b| blocks_grant(observed, b)).find_map(|b| {

@@ -110,7 +110,7 @@ pub struct LockSnapshot {
     pub boundaries: Vec<BoundaryEntry>,
     /// The error message, if the boundaries could not be listed.
     pub boundaries_unread: Option<String>,
-    /// The block of epochs that is reserved for the lock's name (docs/design.md, Epochs).
+    /// The block of epochs that is reserved for the lock's name (docs/development/design.md, Epochs).
     pub reservation: Result<Option<Reservation>, ReservationError>,
     /// The highest `status.epoch` that this process has seen for the lock's uid. If the status now shows a
     /// lower one, the cluster was restored.

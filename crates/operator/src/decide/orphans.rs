@@ -1,5 +1,5 @@
 //! Messages about orphaned guards, whose WriteBoundary was deleted. Such a guard admits only its last owner,
-//! and the operator activates no new one (docs/design.md, Recovery).
+//! and the operator activates no new one (docs/development/design.md, Recovery).
 
 use fencedlock_core::{
     api::{BoundaryType, kinds::BoundaryTypeExt},

@@ -1,5 +1,5 @@
 //! Gathers the inputs to a decision about one lock. They come from the caches, except that minting requires
-//! uncached reads (docs/design.md, Terms). See [`Freshness`].
+//! uncached reads (docs/development/design.md, Terms). See [`Freshness`].
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,5 +1,5 @@
 //! Acts on a deletion that a watch has reported: opens the guard under `deletionPolicy: Open`, and otherwise
-//! notices its removal (docs/design.md, Deleting a boundary or a lock).
+//! notices its removal (docs/development/design.md, Deleting a boundary or a lock).
 //!
 //! Start with [`boundary_deleted`] and [`lock_deleted`]. An object that is merely absent never gets here.
 

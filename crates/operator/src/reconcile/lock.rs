@@ -269,7 +269,7 @@ async fn apply(
 }
 
 /// Whether a fence read is in progress for a holder that still has the grant of its previous term
-/// (docs/design.md, Terms, rule 4).
+/// (docs/development/design.md, Terms, rule 4).
 ///
 /// That grant is kept until the read ends and requeues the lock. It stores the count of consecutive rule 4
 /// terms, which detects clients that rewrite their Lease on every renewal.

@@ -1,4 +1,4 @@
-//! Opens the guards of deleted ServiceAccount boundaries (docs/design.md, Recovery). There are no finalizers,
+//! Opens the guards of deleted ServiceAccount boundaries (docs/development/design.md, Recovery). There are no finalizers,
 //! so the backend compares its fences with the boundaries that exist.
 
 use std::{sync::Arc, time::Duration};

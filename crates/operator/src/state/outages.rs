@@ -1,4 +1,4 @@
-//! One backoff for all jobs of a kind at one store (docs/design.md, Sharing the operator).
+//! One backoff for all jobs of a kind at one store (docs/development/design.md, Sharing the operator).
 //!
 //! The jobs that fail because their store cannot be used wait here, and cost nothing meanwhile. After each backoff,
 //! one of them is resumed. Once the store answers any job, all are.

@@ -1,4 +1,4 @@
-//! Reserves blocks of epochs in per-namespace ConfigMaps, which outlive the FencedLock (docs/design.md,
+//! Reserves blocks of epochs in per-namespace ConfigMaps, which outlive the FencedLock (docs/development/design.md,
 //! Epochs). Reservations are written only by compare-and-swap and never lowered. [`fencedlock_core::epoch::reserve`]
 //! assigns locks to ConfigMaps.
 

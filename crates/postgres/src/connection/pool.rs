@@ -1,4 +1,4 @@
-//! The connections of one credential (docs/design.md, Many boundaries in one database).
+//! The connections of one credential (docs/development/design.md, Many boundaries in one database).
 //!
 //! A deposed primary keeps its connections and still calls itself primary, so an open connection does not show
 //! where the address leads now. Every operation therefore starts with a new connection, which simultaneous

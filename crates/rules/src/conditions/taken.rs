@@ -1,5 +1,5 @@
 //! Derives the owner of a lock outside Kubernetes from the fences of its boundaries, which its owners take
-//! themselves (docs/design.md, Locks outside Kubernetes).
+//! themselves (docs/development/design.md, Locks outside Kubernetes).
 
 use fencedlock_core::{
     api::{

@@ -1,5 +1,5 @@
 //! The record of enforcing guards, by which a guard is still known after its WriteBoundary, its lock or their
-//! namespace was deleted (docs/design.md, Deleting a boundary or a lock).
+//! namespace was deleted (docs/development/design.md, Deleting a boundary or a lock).
 //!
 //! The operator keeps it in sixteen ConfigMaps of its own namespace. Each entry is one [`RecordedGuard`].
 

@@ -52,7 +52,7 @@ impl Proven {
     }
 
     /// Returns a message if the proof is void because the generation, guard or server changed
-    /// (docs/design.md, Proofs).
+    /// (docs/development/design.md, Proofs).
     pub fn void(&self, generation: Option<i64>, guard: &str, server: &str) -> Option<String> {
         let consequence = "earlier proofs are void, and the operator will repeat the proof";
         if self.generation != generation {
@@ -69,7 +69,7 @@ impl Proven {
     }
 }
 
-/// Derives the evidence for a verdict from an examination and the last complete proof (docs/design.md,
+/// Derives the evidence for a verdict from an examination and the last complete proof (docs/development/design.md,
 /// Proofs).
 ///
 /// Also returns the proof to keep: none after a failed probe, a bypass or an altered guard; a new one if the

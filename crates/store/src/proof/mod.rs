@@ -1,5 +1,5 @@
 //! Proofs: the probes, their required outcomes, the rules for complete and void proofs, and the resulting
-//! evidence for a verdict (docs/design.md, Proofs). The rules are pure; [`run`] executes a [`script`] on a
+//! evidence for a verdict (docs/development/design.md, Proofs). The rules are pure; [`run`] executes a [`script`] on a
 //! backend's canary.
 //!
 //! Start with [`requirement`], which defines the required outcome of every probe.

@@ -125,7 +125,7 @@ pub enum ProbeRequirement {
     NotApplicable(&'static str),
 }
 
-/// Returns the required outcome of a probe (docs/design.md, Proofs). Defined for every probe and profile.
+/// Returns the required outcome of a probe (docs/development/design.md, Proofs). Defined for every probe and profile.
 pub const fn requirement(probe: Probe, profile: &Profile) -> ProbeRequirement {
     let after_acceptance = matches!(profile.contract, Contract::AfterAcceptance);
     match (probe, profile.claim) {

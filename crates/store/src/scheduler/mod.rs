@@ -1,4 +1,4 @@
-//! One budget of connections for each database server, whatever the namespace (docs/design.md, One scheduler for each
+//! One budget of connections for each database server, whatever the namespace (docs/development/design.md, One scheduler for each
 //! server).
 //!
 //! Start with [`Tenant`], which finds a server's scheduler and waits there for a [`Turn`]. `policy` decides what may

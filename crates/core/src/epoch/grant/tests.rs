@@ -328,7 +328,7 @@ fn handles_empty_lease_spec_and_maximum_transition_count() {
     assert_eq!(lock.granted(), granted(6, "b"));
 }
 
-/// Rule 4 (docs/design.md, Terms) is disabled after it alone began three terms in a row, and enabled again
+/// Rule 4 (docs/development/design.md, Terms) is disabled after it alone began three terms in a row, and enabled again
 /// when the holder changes.
 #[test]
 fn renewals_that_rewrite_both_fields_begin_at_most_three_terms() {
@@ -888,7 +888,7 @@ fn with_version(view: &LeaseView, version: usize) -> LeaseView {
 }
 
 proptest! {
-    /// Checks invariants 1 and 2 of docs/design.md, and that decisions are idempotent, on generated histories
+    /// Checks invariants 1 and 2 of docs/development/design.md, and that decisions are idempotent, on generated histories
     /// of one lock.
     #[test]
     fn epochs_only_rise_and_are_never_reused(history in prop::collection::vec(any_event(), 1..60)) {

@@ -453,7 +453,7 @@ fn grant_waits_while_boundaries_cannot_be_listed() {
     assert_eq!(state(&decision_for(&observed)), Some((1, GrantState::Active)));
 }
 
-/// A boundary that blocks no grant does not block minting either (docs/design.md, Grants).
+/// A boundary that blocks no grant does not block minting either (docs/development/design.md, Grants).
 #[test]
 fn only_the_fence_of_a_boundary_that_blocks_stops_minting() {
     for (class, mode, expected) in [

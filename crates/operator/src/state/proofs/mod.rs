@@ -2,7 +2,7 @@
 //!
 //! Start with [`Proofs`], which reads the clock and runs the jobs. It passes each event to the boundary's
 //! `lifecycle`, whose parts are pure: `schedule`, `evidence`, `publication` and `drills`. The state diagram is in
-//! docs/design.md, Proofs.
+//! docs/development/design.md, Proofs.
 
 mod counter_reading;
 mod drills;
