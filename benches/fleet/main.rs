@@ -97,7 +97,7 @@ fn settings(defaults: [usize; 3]) -> [usize; 3] {
     std::array::from_fn(|index| {
         let name = ["BOUNDARIES", "DATABASES", "SECONDS"][index];
         std::env::var(format!("FENCEDLOCK_BENCH_{name}"))
-            .map_or(sized(defaults, [2, 1, 2])[index], |value| value.parse().unwrap())
+            .map_or_else(|_| sized(defaults, [2, 1, 2])[index], |value| value.parse().unwrap())
     })
 }
 

@@ -51,7 +51,8 @@ async fn main() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let parts: Vec<_> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     let mut results = Results::default();
-    let count = std::env::var("FENCEDLOCK_BENCH_LOCKS").map_or(sized(FULL, 4), |n| n.parse().unwrap());
+    let count =
+        std::env::var("FENCEDLOCK_BENCH_LOCKS").map_or_else(|_| sized(FULL, 4), |n| n.parse().unwrap());
     if parts.is_empty() {
         many_locks(count, &mut results).await;
         annotations::measure(&mut results).await;

@@ -35,7 +35,9 @@ fn table(project: &Project) -> String {
 /// A field of each undeclared lock, in the report's order.
 fn field(report: &Report, pointer: &str) -> Vec<String> {
     let values = report.json["undeclaredLocks"].as_array().unwrap().iter().map(|lock| lock.pointer(pointer));
-    values.map(|value| value.map_or("-".to_owned(), |value| value.to_string().replace('"', ""))).collect()
+    values
+        .map(|value| value.map_or_else(|| "-".to_owned(), |value| value.to_string().replace('"', "")))
+        .collect()
 }
 
 fn ids(project: &Project) -> Vec<String> {

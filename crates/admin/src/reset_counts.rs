@@ -43,7 +43,7 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
 
 /// Returns the boundary after a new examination.
 async fn examined(handle: &LockHandle, boundary: WriteBoundary) -> Result<WriteBoundary> {
-    let result = examine_one(handle, boundary.name_any(), Some(boundary)).await;
+    let result = Box::pin(examine_one(handle, boundary.name_any(), Some(boundary))).await;
     let cause = match (result.answer, result.found) {
         (ExaminationResult::None(cause), _) => cause,
         (_, Some(boundary)) => return Ok(boundary),

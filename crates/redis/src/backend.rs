@@ -207,7 +207,7 @@ impl Redis {
         let info =
             settings::connection_info(self.access.resolve(ChannelBinding::Unsupported).await.ok()?).ok()?;
         let login = info.redis_settings();
-        login.password().and(login.username()).filter(|user| *user != "default").map(str::to_owned)
+        login.username().filter(|user| *user != "default" && login.password().is_some()).map(str::to_owned)
     }
 
     pub(super) async fn connect(&self) -> Result<(Primary, RedisSession), RedisFailure> {

@@ -33,8 +33,8 @@ pub fn pointer(field: &str) -> String {
 /// `None` if a test fails, as after an edit of the object.
 fn correct(mut object: Value, patch: &str) -> Option<Value> {
     for operation in serde_json::from_str::<Vec<Value>>(patch).ok()? {
-        let path = operation["path"].as_str().filter(|path| path.starts_with("/spec/"))?;
-        let target = object.pointer_mut(path)?;
+        let field = operation["path"].as_str().filter(|field| field.starts_with("/spec/"))?;
+        let target = object.pointer_mut(field)?;
         match operation["op"].as_str()? {
             "test" if *target == operation["value"] => {}
             "replace" => target.clone_from(&operation["value"]),

@@ -53,7 +53,8 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
         }
         let score = |table: (&str, &str)| {
             // The right name in another schema is a candidate too.
-            let of_schema = similarity(schema, table.0).or((name == table.1 && name != "*").then_some(0.0))?;
+            let of_schema =
+                similarity(schema, table.0).or_else(|| (name == table.1 && name != "*").then_some(0.0))?;
             Some(of_schema + similarity(name, table.1)?)
         };
         let candidates = existing.filter(|table| !taken.contains(table));

@@ -65,11 +65,11 @@ pub(super) fn read(paths: &[String], namespace: &str) -> Result<Vec<Manifest>, F
             for document in documents {
                 match document {
                     Parsed::Object(line, object) => {
-                        found.push(Manifest { object, place: format!("{file}:{line}") })
+                        found.push(Manifest { object, place: format!("{file}:{line}") });
                     }
                     // The parser's message may quote a Secret.
                     Parsed::Problem(line, _) => {
-                        errors.push(format!("{file}:{line} is not valid YAML: correct it"))
+                        errors.push(format!("{file}:{line} is not valid YAML: correct it"));
                     }
                 }
             }

@@ -134,7 +134,7 @@ fn record(error: &StoreError, reading: &mut StoreReading) -> Option<String> {
         (Some(problem), ..) => reading.diagnosis.push(problem),
         (None, Some(fault), _) => reading.faults.push((fault, error.to_string())),
         (None, None, StoreError::Refused(_)) => {
-            reading.diagnosis.push(Problem::new(reason::INCONCLUSIVE, error.to_string()))
+            reading.diagnosis.push(Problem::new(reason::INCONCLUSIVE, error.to_string()));
         }
         (None, None, _) => {
             return Some(format!(

@@ -35,7 +35,7 @@ impl Filter {
             match &*name {
                 "namespace" => value.clone_into(&mut filter.namespace),
                 "protection" => {
-                    filter.protection = Protection::ALL.into_iter().find(|one| one.key() == value)
+                    filter.protection = Protection::ALL.into_iter().find(|one| one.key() == value);
                 }
                 "class" => filter.class = parse_variant(value),
                 "verdict" => filter.verdict = parse_variant(value),

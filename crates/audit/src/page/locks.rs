@@ -65,8 +65,8 @@ pub fn render(
     });
     other_findings.retain(|located| filter.matches_finding(&located.object, &located.finding.message));
     let context = PageContext { coverages, now, mode, is_short: locks.len() <= SHORT_PAGE };
-    let content = content(&locks, &other_findings, filter, &context);
-    document::render(&title, mode, &header, &content).into_string()
+    let body = content(&locks, &other_findings, filter, &context);
+    document::render(&title, mode, &header, &body).into_string()
 }
 
 /// Locks in source code appear only as findings, and a lock whose rule is turned off has none.

@@ -14,10 +14,10 @@ pub(super) fn render(locks: &[PossibleLock]) -> Markup {
                 @for lock in locks.iter().take(PossibleLock::MAX_SHOWN) {
                     p {
                         @if let Some(site) = lock.sites.first() {
-                            (isolated(&format!("{}:{}", site.place.file, site.place.line))) ": "
+                            (isolated(format!("{}:{}", site.place.file, site.place.line))) ": "
                         }
-                        code { (isolated(&format!("wrappers: [{}]", lock.confirmation()))) } " or "
-                        code { (isolated(&format!("notLocks: [{}]", lock.dismissal()))) }
+                        code { (isolated(format!("wrappers: [{}]", lock.confirmation()))) } " or "
+                        code { (isolated(format!("notLocks: [{}]", lock.dismissal()))) }
                     }
                 }
             }

@@ -130,7 +130,8 @@ impl Codebase<'_> {
     ) -> Vec<(FileId, Range<usize>)> {
         let (user, Reference { name, qualifier, is_member }) = (self.text(file), reference);
         let is_field = names::words(name).len() > 1 && user.language != Language::Ruby;
-        if !reference.is_constant() && !(is_field && qualifier.is_none_or(names::is_key)) {
+        let may_name_a_lock = reference.is_constant() || (is_field && qualifier.is_none_or(names::is_key));
+        if !may_name_a_lock {
             return Vec::new();
         }
         let is_meant = |other: FileId, found: usize| {

@@ -445,7 +445,7 @@ impl Resolver<'_> {
         for id in 0..self.calls.len() {
             match sites.remove(&id) {
                 Some(helper) => {
-                    selected.push(LockSite { helper_without_callers: helper, ..describer.describe(id) })
+                    selected.push(LockSite { helper_without_callers: helper, ..describer.describe(id) });
                 }
                 None => internals.push(describer.describe(id)),
             }

@@ -386,7 +386,7 @@ pub(super) mod tests {
     }
 
     pub(in super::super) async fn keep_updated(cache: &ClusterCache, time: Duration) {
-        timeout(time, cache.keep_updated()).await.unwrap_err();
+        timeout(time, Box::pin(cache.keep_updated())).await.unwrap_err();
     }
 
     #[tokio::test(start_paused = true)]

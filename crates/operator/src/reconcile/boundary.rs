@@ -51,7 +51,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     let mut jobs = PlannedJobs::default();
     let attempt = async {
         match &boundary {
-            Ok(boundary) => update_status(shard, key, boundary, &mut jobs).await,
+            Ok(boundary) => Box::pin(update_status(shard, key, boundary, &mut jobs)).await,
             Err(invalid) => malformed(shard, key, invalid).await,
         }
     };

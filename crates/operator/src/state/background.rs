@@ -113,10 +113,11 @@ impl From<String> for JobFailure {
 impl From<StoreError> for JobFailure {
     fn from(error: StoreError) -> Self {
         let fault = error.fault();
-        let is_outage = fault.map_or(!error.is_busy() && !matches!(error, StoreError::Refused(_)), |fault| {
-            !fault.follows_login()
-        });
-        Self { fault, is_outage, ..error.to_string().into() }
+        let is_outage = match fault {
+            Some(fault) => !fault.follows_login(),
+            None => !error.is_busy() && !matches!(error, StoreError::Refused(_)),
+        };
+        Self { is_outage, fault, ..error.to_string().into() }
     }
 }
 

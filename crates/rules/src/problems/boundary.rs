@@ -105,7 +105,9 @@ pub fn of_boundary(
         }
     }
     if let Some(gaps) = checks.gaps {
-        problems.iter_mut().for_each(|problem| coverage::confirm_correction(boundary, gaps, problem));
+        for problem in &mut problems {
+            coverage::confirm_correction(boundary, gaps, problem);
+        }
     }
     let is_explained = problems.iter().any(|problem| urgency(&problem.reason) < Priority::NextStep);
     let is_vague = |reason: &str| {

@@ -59,12 +59,12 @@ impl Binding {
             Some("cluster-admin") => vec![rule("* * *")],
             _ => self.rules.iter().map(|text| rule(text)).collect(),
         };
-        let role = self.role.as_ref().unwrap_or(&self.name);
+        let role_name = self.role.as_ref().unwrap_or(&self.name);
         [
-            json!({"kind": "ClusterRole", "metadata": {"name": role}, "rules": rules}),
+            json!({"kind": "ClusterRole", "metadata": {"name": role_name}, "rules": rules}),
             json!({"kind": "ClusterRoleBinding", "metadata": {"name": self.name},
                 "subjects": users.chain(groups).chain(accounts).collect::<Vec<_>>(),
-                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role}}),
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role_name}}),
         ]
     }
 }
