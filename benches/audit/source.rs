@@ -39,7 +39,7 @@ pub fn measure(program: &Path, folder: &Path, results: &mut Results) {
     results.add("audit_source_1m_lines_rss_mib", crate::audit(&tree).1, "MiB", Goal::AtMost(256.0));
     let [few, many] = sized([2_000, 20_000], [2, 20]).map(|calls| unclosed_calls(folder, calls));
     results.add("audit_unclosed_20k_over_2k_time", many / few, "ratio", Goal::AtMost(15.0));
-    let [few, many] = [2_000, 20_000].map(|locks| distinct_locks(folder, locks));
+    let [few, many] = sized([2_000, 20_000], [2, 20]).map(|locks| distinct_locks(folder, locks));
     results.add("audit_locks_20k_over_2k_time", many / few, "ratio", Goal::AtMost(15.0));
 }
 
@@ -54,7 +54,7 @@ fn distinct_locks(folder: &Path, locks: usize) -> f64 {
     let helper = "  void withLock(String key, Runnable work) {\n    redisson.getLock(key).lock();\n  }\n";
     fs::write(tree.join("a.py"), repeated(python)).unwrap();
     fs::write(tree.join("A.java"), format!("class A {{\n{helper}{}}}\n", repeated(java))).unwrap();
-    let mut times: Vec<_> = (0..3).map(|_| crate::audit(&tree).0.as_secs_f64()).collect();
+    let mut times: Vec<_> = (0..sized(3, 1)).map(|_| crate::audit(&tree).0.as_secs_f64()).collect();
     quantile(&mut times, 0.5)
 }
 
