@@ -437,8 +437,9 @@ fn certain_faults_come_first() {
     shared.write("site/production.py", "CACHES = {'default': {'BACKEND': 'django_redis.cache.RedisCache'}}");
     assert!(!table(&shared).contains("excludes"));
     let default = "<?php\nuse Symfony\\Component\\Lock\\Store\\InMemoryStore;\n\
-                   function run($locks = new LockFactory(new InMemoryStore())) { $locks->createLock('job'); }";
-    let injected = Project::new(&[("Job.php", default)]);
+                   function warm($own = new LockFactory(new InMemoryStore())) {}";
+    let job = "<?php\nfunction run(LockFactory $locks) { $locks->createLock('job'); }";
+    let injected = Project::new(&[("Cache.php", default), ("Job.php", job)]);
     assert!(table(&injected).contains("excludes"));
     injected.write("config/locks.php", "<?php\nreturn ['lock_store' => Lock\\Store\\RedisStore::class];");
     assert!(!table(&injected).contains("excludes"));

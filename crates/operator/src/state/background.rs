@@ -568,7 +568,8 @@ mod tests {
         for (lock, namespace, is_resumed) in [(100, "blue", false), (101, "red", true)] {
             locks.request(lock, namespace);
             sleep(Duration::from_millis(1)).await;
-            assert_eq!((locks.is_done(lock), locks.is_done(0)), (true, is_resumed), "{namespace}");
+            // Lock 0 has been retried, and waits for its own backoff.
+            assert_eq!((locks.is_done(lock), locks.is_done(25)), (true, is_resumed), "{namespace}");
         }
     }
 
