@@ -141,7 +141,7 @@ async fn indirect_privileges_count_and_read_only_ones_do_not() {
     ];
     assert_eq!(names(&until_uncovered(&lab, "db", &uncovered).await.harmless), ["public.log", "public.part"]);
 
-    let manual = include_str!("../../docs/reference/coverage.md");
+    let manual = include_str!("../../docs/coverage.md");
     let query =
         manual.split("```sql\n").nth(1).unwrap().split("```").next().unwrap().replace("shop_app", writer);
     let listed = texts(&db.admin, &query).await;
