@@ -26,7 +26,7 @@ use tokio_postgres::Client;
 
 use crate::{
     clients::{client_file, client_path},
-    init::{CRITICAL, Shell},
+    init::{Guide, Shell},
 };
 
 const JOB: &str = "shop/management/commands/bill.py";
@@ -40,7 +40,11 @@ async fn shop_server(name: &str) -> Server {
     server
 }
 
-/// Runs the command that the audit prints, and the first two steps that `init` prints. Returns the third.
+fn guide(lab: &Lab, names: &[(&str, &str)]) -> Guide {
+    Guide::new(include_str!("../../docs/application.md"), lab, "shop", names)
+}
+
+/// Runs the guide's `init` on the line that the audit prints, and the first two steps that follow. Returns the third.
 fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String {
     let pod = json!({"containers": [{"name": "shop", "image": "shop"}]});
     let labels = json!({"app": "shop"});
@@ -50,9 +54,9 @@ fn prepare(shell: &Shell<'_>, lab: &Lab, server: &Server, flags: &str) -> String
     let report = shell.run("fencedlock audit .");
     let printed = report.split_once("fencedlock init deployment/NAME --source ").expect(&report).1;
     let source = printed.split_whitespace().next().unwrap();
-    shell.run(
-        &shell.init(&format!("deployment/shop --source {source} {CRITICAL} --accepted-by shop-team {flags}")),
-    );
+    let guide = guide(lab, &[("shop/billing.py:21", source)]);
+    shell.run(&format!("{} {flags}", guide.init(lab)));
+    guide.assert_shows(&shell.steps::<3>());
     let [database, apply, status] = shell.steps();
     shell.run(&database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{}", server.port)));
     shell.run(&apply);
@@ -153,6 +157,13 @@ async fn the_django_example_refuses_a_stale_write_four_steps_after_its_finding()
     assert_eq!(sqlstate(&web, "update shop_invoice set paid = true").await, "ok");
     until_verdict(&lab, Verdict::RiskAccepted, Fenced::Partly).await;
     assert!(!shell.run("fencedlock audit . --fail-on never").contains("unclassified-source-lock"));
+
+    let [delete, remove] = guide(&lab, &[]).blocks("Leave");
+    shell.run(&delete);
+    let (invoices, errors) = bill_twice("2027-03").await;
+    assert!(invoices == "1" && errors.contains("LostOwnership"), "{invoices}: {errors}");
+    shell.run(&remove);
+    assert_eq!(sqlstate(&web, "update shop_invoice set paid = false").await, "ok");
 }
 
 /// A lock that excludes nobody, so that only the fence does.

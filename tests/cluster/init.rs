@@ -27,6 +27,39 @@ use tempfile::TempDir;
 
 pub const CRITICAL: &str = "--class CorrectnessCritical --purpose 'Two would corrupt it.'";
 
+/// One of the manual's three guides, with a test's names.
+pub struct Guide(String);
+
+impl Guide {
+    /// `namespace` is the guide's, and `names` has the other replacements.
+    pub fn new(page: &str, lab: &Lab, namespace: &str, names: &[(&str, &str)]) -> Self {
+        let ours = format!("--namespace {}", lab.namespace);
+        let text = names.iter().fold(page.replace("\\\n", ""), |text, (from, to)| text.replace(from, to));
+        let text = text.replace(&format!("--namespace {namespace}"), &ours);
+        Self(text.replace("--namespace fencedlock ", &format!("{ours} ")))
+    }
+
+    /// The guide's `init` command, for the test's operator and directory.
+    pub fn init(&self, lab: &Lab) -> String {
+        let command = self.0.lines().find(|line| line.starts_with("fencedlock init ")).unwrap();
+        format!("{command} --operator {}/fencedlock -o .", lab.namespace)
+    }
+
+    /// Asserts that the guide shows the commands that `init` has printed, and that the test runs.
+    pub fn assert_shows(&self, steps: &[String]) {
+        for command in steps.iter().flat_map(|step| step.split(" && ")) {
+            assert!(self.0.lines().any(|line| line == command), "the guide lacks: {command}");
+        }
+    }
+
+    /// The shell blocks of a section.
+    pub fn blocks<const N: usize>(&self, heading: &str) -> [String; N] {
+        let section = self.0.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+        let blocks = section.split("```sh\n").skip(1).map(|block| block.split_once("```").unwrap().0);
+        blocks.map(str::to_owned).collect::<Vec<_>>().try_into().unwrap()
+    }
+}
+
 /// An administrator's shell in an empty directory, with this build of fencedlock.
 pub struct Shell<'a> {
     lab: &'a Lab,
@@ -143,9 +176,11 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     let shell = Shell::new(lab);
     shell.assert_fails(&shell.init("deployment/typo"), "Deployment/typo cannot be read");
     shell.assert_fails(&shell.init("deployment/orders"), "--class is required");
-    let init = shell.init(&format!("deployment/orders {CRITICAL}"));
+    let guide = Guide::new(include_str!("../../docs/controllers.md"), lab, "shop", &[]);
+    let init = guide.init(lab);
     shell.run(&init);
     assert!(lab.locks().list(&Default::default()).await.unwrap().items.is_empty());
+    guide.assert_shows(&shell.steps::<4>());
     let [enrol, apply, status, enforce] = shell.steps();
     shell.assert_clean("manifests");
 
@@ -165,10 +200,16 @@ async fn a_controller_in_the_cluster_is_fenced_by_the_printed_steps() {
     shell
         .until_output(&status, "unknown at orders-leader-api: no pod has started and won the election")
         .await;
+    let [restart, _status] = guide.blocks("3. ");
+    shell.run(&restart);
     assert!(fixture.write(&standby).await);
     shell.run(&enforce);
     lab.until("orders-leader", "Enforced", |status| status.verdict == Some(Verdict::Enforced)).await;
     assert!(fixture.write(&leader).await && !fixture.write(&standby).await);
+
+    let [leave] = guide.blocks("Leave");
+    shell.run(&leave);
+    fixture.until_admitted(&standby).await;
 }
 
 /// The pod's command runs as a process here. hack/e2e-init.sh runs it in a real pod.
@@ -197,12 +238,14 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
 
     let mut shell = Shell::new(&lab);
     shell.variables = vec![("FENCEDLOCK_DATABASE_URL", db.url("postgres")), ("JOB", cronjob.to_string())];
-    let flags = format!("cronjob/job -f - {CRITICAL} --image fencedlock:1 --operator-role {name}_init");
-    let init = format!("printf %s \"$JOB\" | {}", shell.init(&flags));
+    let guide = Guide::new(include_str!("../../docs/job.md"), &lab, "books", &[("import", "job")]);
+    let flags = format!("-f - --image fencedlock:1 --operator-role {name}_init");
+    let init = format!("printf %s \"$JOB\" | {} {flags}", guide.init(&lab));
     shell.assert_fails(&init, &format!("These may write: {writer}, {web}"));
     let init = format!("{init} --writer-role {writer}");
     shell.run(&init);
     shell.assert_fails(&init, "exists, so nothing was written");
+    guide.assert_shows(&shell.steps::<5>());
     let [database, apply, patch, status, enforce] = shell.steps();
 
     let database = database.replace("HOST:PORT [CA_FILE]", &format!("127.0.0.1:{port}"));
@@ -262,17 +305,7 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     let report = shell.until_output(&status, "safe at job-db").await;
     assert!(report.contains("  1. Observing") && !report.contains("  2. "), "{report}");
 
-    // More logins than a condition's message can name, none of which has written.
-    let logins: Vec<_> = (10..50).map(|number| format!("{name}_reporting_{number}")).collect();
-    let create: String = logins.iter().map(|login| format!("create role {login} login;")).collect();
-    db.admin
-        .batch_execute(&format!("{create} grant update (v) on t to {}", logins.join(", ")))
-        .await
-        .unwrap();
-    let report = shell.until_output(&status, "job-db would refuse these logins").await;
-    assert!(logins.iter().all(|login| report.contains(login)) && !report.contains("safe at"), "{report}");
-    db.admin.batch_execute(&format!("revoke update (v) on t from {}", logins.join(", "))).await.unwrap();
-    shell.until_output(&status, "safe at job-db").await;
+    assert_status_names_unlisted_logins(&shell, &db, &status).await;
 
     assert_eq!(sqlstate(&db.session(writer).await, "update t set v = 'no claim'").await, "ok");
     shell.until_output(&status, &format!("job-db would refuse {writer} on public.t")).await;
@@ -288,6 +321,34 @@ async fn a_cronjob_from_a_file_is_fenced_on_tables_that_it_shares() {
     assert!(!shell.run(&audit).contains("workload-without-run"));
     lab.plane.kubectl(&["replace", "-n", namespace, "-f", "-"], &cronjob.to_string());
     assert!(shell.run(&audit).contains("workload-without-run"));
+
+    shell.run(&patch);
+    assert_job_leaves(&shell, &guide, &db, &format!("insert into {hostile} values (1)")).await;
+}
+
+/// Grants writes to more logins than a condition's message can name, none of which has written.
+async fn assert_status_names_unlisted_logins(shell: &Shell<'_>, db: &Db, status: &str) {
+    let name = &db.name;
+    let logins: Vec<_> = (10..50).map(|number| format!("{name}_reporting_{number}")).collect();
+    let create: String = logins.iter().map(|login| format!("create role {login} login;")).collect();
+    db.admin
+        .batch_execute(&format!("{create} grant update (v) on t to {}", logins.join(", ")))
+        .await
+        .unwrap();
+    let report = shell.until_output(status, "job-db would refuse these logins").await;
+    assert!(logins.iter().all(|login| report.contains(login)) && !report.contains("safe at"), "{report}");
+    db.admin.batch_execute(&format!("revoke update (v) on t from {}", logins.join(", "))).await.unwrap();
+    shell.until_output(status, "safe at job-db").await;
+}
+
+/// Runs the guide's last section. `write` has no claim, and the guard refuses it at first.
+async fn assert_job_leaves(shell: &Shell<'_>, guide: &Guide, db: &Db, write: &str) {
+    let [delete, remove] = guide.blocks("Leave");
+    let worker = db.session(&db.writer).await;
+    shell.run(&delete);
+    eventually("the guard to open", async || sqlstate(&worker, write).await == "ok").await;
+    shell.run(&remove);
+    assert_eq!(sqlstate(&worker, write).await, "ok");
 }
 
 #[tokio::test(flavor = "multi_thread")]
