@@ -1,4 +1,5 @@
-"""Checks the relative links of all Markdown files, and their anchors, as a Git forge resolves them. It needs only the standard library.
+"""Checks the relative links of all Markdown files, and their anchors, as a Git forge resolves them. It also checks the pages that releases refer to, and the
+manual's length. It needs only the standard library.
 
 usage: python3 hack/site/links.py
 """
@@ -8,12 +9,20 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
+from itertools import chain
 from pathlib import Path
 from urllib.parse import unquote
 
 ROOT = Path(__file__).resolve().parents[2]
 # Build output, test input, and fragments whose links are relative to the reference page that is generated from them.
 SKIPPED = ("target", "tests/cli", "crates/catalog/src/findings", "crates/catalog/src/systems/controllers_intro.md")
+
+RELEASED_LINKS = Path(__file__).with_name("released-links.txt")
+# `make generate` writes these pages of docs/reference.
+GENERATED = ("chart-values.md", "cli.md", "crds.md", "metrics.md", "reasons.md", "sqlstates.md", "systems.md")
+GUIDES = ("job.md", "application.md", "controllers.md")
+MAX_GUIDE_WORDS = 4_000
+MAX_MANUAL_WORDS = 40_000
 
 CODE_BLOCK = r"^[ ]*(?P<fence>`{3,})[^`\n]*\n(?s:.*?)^[ ]*(?P=fence)[ ]*$"
 CODE_SPAN = r"(?P<ticks>`+)(?:[^\n]|\n(?!\n))+?(?P=ticks)"
@@ -62,5 +71,30 @@ def broken_links(root: Path) -> Iterator[str]:
                 yield f"{page.relative_to(root)}:{line}: {target}: that page has no such heading"
 
 
+def broken_released_links(root: Path, listing: str) -> Iterator[str]:
+    for target in (line for line in listing.splitlines() if line and not line.startswith("#")):
+        path, _, anchor = target.partition("#")
+        page = root / path
+        if not page.exists() or (anchor and anchor not in anchors(page.read_text())):
+            yield f"{target}: a release refers to this: keep the page and the heading, if only to point to the new place"
+
+
+def word_count(page: Path) -> int:
+    """Counts as `wc -w` does."""
+    return len(page.read_text().split())
+
+
+def exceeded_budgets(docs: Path) -> Iterator[str]:
+    for guide in GUIDES:
+        words = word_count(docs / guide) + word_count(docs / "concepts.md")
+        if words > MAX_GUIDE_WORDS:
+            yield f"docs/{guide} and docs/concepts.md have {words} words, and may have {MAX_GUIDE_WORDS}: move special cases to the reference"
+    generated = {docs / "reference" / name for name in GENERATED}
+    words = sum(word_count(page) for page in docs.rglob("*.md") if page not in generated and not page.is_relative_to(docs / "development"))
+    if words > MAX_MANUAL_WORDS:
+        yield f"the hand-written pages for users have {words} words, and may have {MAX_MANUAL_WORDS}: remove what they repeat"
+
+
 if __name__ == "__main__":
-    sys.exit("\n".join(broken_links(ROOT)) or None)
+    faults = chain(broken_links(ROOT), broken_released_links(ROOT, RELEASED_LINKS.read_text()), exceeded_budgets(ROOT / "docs"))
+    sys.exit("\n".join(faults) or None)

@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from links import broken_links
+from links import GUIDES, broken_links, broken_released_links, exceeded_budgets
 from prepare import navigation, prepare, unescape_pipes
 
 
@@ -15,6 +15,19 @@ class SiteTest(unittest.TestCase):
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             (root / name).write_text(text)
         return root
+
+    def test_reports_what_a_release_refers_to_and_the_manual_lacks(self) -> None:
+        faults = broken_released_links(self.repository({"a.md": "# Here\n"}), "# comment\na.md\na.md#here\na.md#gone\n\nb.md\n")
+        self.assertEqual([fault.split(":")[0] for fault in faults], ["a.md#gone", "b.md"])
+
+    def test_counts_only_the_hand_written_pages_for_users(self) -> None:
+        sizes = {"concepts.md": 1_000, **dict.fromkeys(GUIDES, 3_000), "reference/a.md": 30_000, "reference/cli.md": 9, "development/a.md": 9}
+        docs = self.repository({name: "word " * size for name, size in sizes.items()})
+        self.assertEqual(list(exceeded_budgets(docs)), [])
+        (docs / "job.md").write_text("word " * 3_001)
+        guide, manual = exceeded_budgets(docs)
+        self.assertIn("docs/job.md and docs/concepts.md have 4001 words", guide)
+        self.assertIn("have 40001 words", manual)
 
     def test_reports_missing_files_and_headings(self) -> None:
         root = self.repository({"a.md": "[x](b.md#gone)\n[`y`](c.md) [z](#comment) [up](..)\n```sh\n# comment\n```\n", "b.md": "# Here\n"})
