@@ -28,7 +28,6 @@ PLACES = (
     ("*.md", MAVEN_ARTIFACT),
     ("*.md", r"\bfencedlock(?:-[a-z]+)*[-:@]"),
     ("*.md", r"\$IMAGE:"),
-    ("docs/install.md", r"^ok +Version +"),
     ("hack/demo/*.yaml", r'app\.kubernetes\.io/version: "'),
 )
 
