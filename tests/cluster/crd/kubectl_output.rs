@@ -172,14 +172,14 @@ async fn critical_locks_can_be_listed_alone_and_the_class_explains_itself() {
         ("writeboundary.spec.mode", &["`Observe`, the default"][..]),
         (
             "fencedlock.spec",
-            &["class <string> -required-", "corrupt data, or only duplicate work", "At most 2^52"][..],
+            &["class <string> -required-", "if they would only duplicate work", "At most 2^52"][..],
         ),
         (
             "fencedlock.spec.class",
             &[
                 "FIELD: class <string>",
                 "ENUM: CorrectnessCritical EfficiencyOnly",
-                "corrupt data, or only duplicate work",
+                "if they would only duplicate work",
             ],
         ),
         ("wb.spec.lockRef.name", &["The FencedLock's name, in the same namespace."]),
