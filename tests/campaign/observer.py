@@ -102,6 +102,9 @@ class Observer:
             self.writes[name] = told
 
     def _event(self, name: str, event: Object) -> None:
+        # The lock's Event repeats refusals that its boundary's Event has counted.
+        if event.get("reason") == "WritesRefused" and event["involvedObject"]["kind"] == "FencedLock":
+            return
         if event.get("reason") in ("FenceRolledBack", "WritesRefused") and name not in self._announced:
             self._announced.add(name)
             boundary = event["involvedObject"]["name"]
