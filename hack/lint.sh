@@ -21,7 +21,11 @@ fi
 if [ "${1:-}" = advisories ]; then exec "$deny" check advisories; fi
 "$deny" --log-level error check licenses bans sources
 
-sources '*.sh' | xargs shellcheck .ci/run .github/actions/*/*.sh
+sources '*.sh' | grep --invert-match '^crates/init/src/' | xargs shellcheck .ci/run .github/actions/*/*.sh
+# These templates are checked as `fencedlock init` assembles them.
+for template in crates/init/src/database*.sh; do
+  sed -e '/^@known_password@$/{r crates/init/src/known_password.sh' -e 'd}' "$template" | shellcheck - || { echo "lint: in $template" >&2; exit 1; }
+done
 actionlint=$(hack/tool.sh actionlint)
 "$actionlint" .github/workflows/*.yml
 python3 hack/chart_readme.py --check
