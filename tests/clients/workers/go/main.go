@@ -175,7 +175,7 @@ func (s *session) command(ctx context.Context, db database, words []string) (_ s
 			if words[1] != "several" {
 				claims = claims[strings.LastIndex(claims, "\n")+1:]
 			}
-			return s.block(ctx, db, claims)
+			return s.block(ctx, db, strings.ReplaceAll(claims, "\n", " "))
 		})
 	case "claim":
 		text, _ := hex.DecodeString(words[1])
