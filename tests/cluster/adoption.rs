@@ -218,7 +218,11 @@ async fn workers_move_to_a_role_of_their_own_without_a_failed_job() {
     let mut shell = Shell::new(&lab);
     let admin_url = server.url("postgres", "shop");
     shell.variables = vec![("FENCEDLOCK_DATABASE_URL", admin_url.clone()), ("ADMIN_URL", admin_url.clone())];
-    fs::write(shell.path("job.py"), "import redis\nwith redis.Redis().lock('bill'):\n    pass\n").unwrap();
+    fs::write(
+        shell.path("job.py"),
+        "import psycopg\nimport redis\nwith redis.Redis().lock('bill'):\n    pass\n",
+    )
+    .unwrap();
     prepare(&shell, &lab, &server, "--triggers");
 
     let page = include_str!("../../docs/shared-tables.md");
