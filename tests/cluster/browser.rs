@@ -146,14 +146,23 @@ impl Browser {
         self.call("POST", "/execute/sync", &json!({"script": script, "args": []}))
     }
 
-    /// The page's visible text.
-    pub fn text(&self) -> String {
+    /// The page's visible text. After a load or a live update, it lacks the locks' rows until the next frame,
+    /// because they have `content-visibility: auto`.
+    fn text(&self) -> String {
         self.script("return document.body.innerText").as_str().unwrap().to_owned()
     }
 
     /// Waits until the page shows `text`.
     pub fn wait_for_text(&self, text: &str) {
-        self.until_true(text, || self.text().contains(text));
+        self.wait_for_all(&[text]);
+    }
+
+    /// Waits until the page shows all of `parts` at once, and returns its text at that moment.
+    pub fn wait_for_all(&self, parts: &[&str]) -> String {
+        eventually_blocking(&parts.join(" and "), || {
+            let text = self.text();
+            if parts.iter().all(|part| text.contains(part)) { Ok(text) } else { Err(text) }
+        })
     }
 
     fn until_true(&self, what: &str, condition: impl Fn() -> bool) {

@@ -121,12 +121,12 @@ async fn user_finds_and_follows_an_unprotected_lock() {
         "coordinator": {"lease": {"name": "new"}},
     });
     lab.declare_spec("brand-new", spec).await;
-    browser.wait_for_text("brand-new");
-    browser.wait_for_text("<img id=injected src=//elsewhere.example>");
-    assert!(
-        browser.text().contains("<i id=injected>worker-a</i>")
-            && browser.text().contains("One worker publishes the monthly report")
-    );
+    browser.wait_for_all(&[
+        "brand-new",
+        "<img id=injected src=//elsewhere.example>",
+        "<i id=injected>worker-a</i>",
+        "One worker publishes the monthly report",
+    ]);
     assert_eq!(
         browser.script("return [window.loaded, document.getElementById('injected')]"),
         json!(["once", null])
@@ -134,8 +134,8 @@ async fn user_finds_and_follows_an_unprotected_lock() {
 
     // A count leads to its locks.
     browser.click("//a[@id='count:unneeded']");
-    browser.wait_for_text("Locks 1");
-    assert!(browser.text().contains("cache-rebuild") && !browser.text().contains("brand-new"));
+    let text = browser.wait_for_all(&["Locks 1", "cache-rebuild"]);
+    assert!(!text.contains("brand-new"), "{text}");
     browser.click("//a[text()='Show all']");
     browser.wait_for_text("brand-new");
 
@@ -144,11 +144,8 @@ async fn user_finds_and_follows_an_unprotected_lock() {
     browser.wait_for_text("Unprotected critical locks 1");
     assert!(browser.address().contains("q=report"), "{}", browser.address());
     browser.reload();
-    assert!(
-        browser.text().contains("report-writer") && !browser.text().contains("ledger-import"),
-        "{}",
-        browser.text()
-    );
+    let text = browser.wait_for_all(&["report-writer"]);
+    assert!(!text.contains("ledger-import"), "{text}");
 
     lab.locks().delete("report-writer", &DeleteParams::default()).await.unwrap();
     browser.wait_for_text("No lock matches this filter");
