@@ -11,6 +11,7 @@ use fencedlock_test_servers::{
     postgres::{self, Db, sqlstate, text},
     redis,
 };
+use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
 
 use crate::init::Shell;
@@ -92,8 +93,12 @@ impl<'a> User<'a> {
     async fn apply_and_enforce(&self, fixes: &str) {
         let Self { lab, shell } = self;
         self.follow(fixes);
-        let (code, report) = self.check("");
-        assert_eq!(code, 0, "{fixes}\n{report}");
+        // The API server applies a new RoleBinding only after a delay.
+        eventually("the check to pass", async || {
+            let (code, report) = self.check("");
+            if code == 0 { Ok(()) } else { Err(format!("{fixes}\n{report}")) }
+        })
+        .await;
         let _operator = lab.operator_with_defaults().await;
         shell.run(&format!("kubectl apply -f manifests -n {}", lab.namespace));
         lab.lease("tally").put(Some(&format!("x_{}", "a".repeat(64))), Some(0), acquired_at(0)).await;
