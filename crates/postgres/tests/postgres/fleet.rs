@@ -335,7 +335,9 @@ async fn a_session_is_replaced_after_it_has_used_many_guards() {
 
 #[tokio::test]
 async fn another_guard_does_not_discard_the_plans_of_the_application() {
-    let db = Db::new().await;
+    // Other tests' DDL can overflow the server's queue of invalidations, which discards every plan of an idle session.
+    let server = Server::start("plans", &[]);
+    let db = Db::on(&server).await;
     let fleet = fleet(&db, 2).await;
     activate_all(&fleet[..1], 1).await;
     // The planner evaluates an immutable function, so its value shows when the plan was made.
