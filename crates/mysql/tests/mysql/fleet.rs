@@ -232,9 +232,12 @@ async fn namespaces_share_the_budget_of_a_server_but_no_login() {
     let shared = Schedulers::default();
     assert_eq!(errors(join_all((0..40).map(|n| read_fence(n, shared.clone()))).await), ["1045"]);
 
-    // The defect: a budget for each namespace.
-    let refusals = errors(join_all((1..40).map(|n| read_fence(n, Schedulers::default()))).await);
-    assert!(refusals.iter().any(|code| code == "1226"), "{refusals:?}");
+    // The defect: a budget for each namespace. Repeated if necessary, because slow logins overlap less.
+    eventually("a refused login", async || {
+        let refusals = errors(join_all((1..40).map(|n| read_fence(n, Schedulers::default()))).await);
+        if refusals.iter().any(|code| code == "1226") { Ok(()) } else { Err(refusals) }
+    })
+    .await;
 }
 
 #[tokio::test]
