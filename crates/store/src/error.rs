@@ -14,7 +14,7 @@ pub enum StoreError {
     Unreachable(Cause),
     /// The server, or a check before the request, refused it.
     Refused(Cause),
-    /// The server did not respond within the timeout.
+    /// An operation did not end within its timeout. The server may still answer others.
     TimedOut(Duration),
 }
 
@@ -39,9 +39,17 @@ impl StoreError {
         Self::unreachable(message).map_cause(|cause| Cause { is_busy: true, ..cause })
     }
 
-    /// Whether the error is from [`Self::busy`], and so is no sign of an outage.
-    pub fn is_busy(&self) -> bool {
-        self.cause().is_some_and(|cause| cause.is_busy)
+    /// The server has not completed a login within `timeout`. Unlike [`Self::TimedOut`], that is an outage.
+    pub fn no_login(timeout: Duration) -> Self {
+        Self::unreachable(format!("no response to a login within {timeout:?}"))
+    }
+
+    /// Whether the store cannot be reached or logged in to, so that the operations of its other boundaries fail too.
+    pub fn is_outage(&self) -> bool {
+        match self.fault() {
+            Some(fault) => !fault.follows_login(),
+            None => matches!(self, Self::Unreachable(cause) if !cause.is_busy),
+        }
     }
 
     pub fn refused(message: impl Into<String>) -> Self {

@@ -22,8 +22,10 @@ pub(crate) const NOT_OWNER: u16 = 30002;
 pub(crate) const INVALID_TAKE: u16 = 30003;
 pub(crate) const STALE_TICKET: u16 = 30004;
 
-/// Too many connections, a shutdown, a busy lock or an interrupted statement.
-const TRANSIENT: [u16; 9] = [1040, 1053, 1203, LOCK_WAIT_TIMEOUT, DEADLOCK, 1226, 1317, 1927, 1969];
+/// Too many connections, or a shutdown.
+const UNAVAILABLE: [u16; 4] = [1040, 1053, 1203, 1226];
+/// A busy lock, or a statement or session that was ended. Other boundaries are not affected.
+const INTERRUPTED: [u16; 5] = [LOCK_WAIT_TIMEOUT, DEADLOCK, 1317, 1927, 1969];
 const PRIVILEGE_MISSING: [u16; 5] = [1044, 1142, 1143, 1227, 1370];
 
 /// A failed operation.
@@ -107,8 +109,10 @@ impl From<Error> for StoreError {
             Error::Other(error) => error,
             Error::Unsupported(cause) => Self::refused(cause),
             Error::Server { number, .. } => {
-                let converted = if TRANSIENT.contains(&number) {
+                let converted = if UNAVAILABLE.contains(&number) {
                     Self::unreachable(error.to_string())
+                } else if INTERRUPTED.contains(&number) {
+                    Self::busy(error.to_string())
                 } else if error.is_denied() {
                     Self::setup(
                         SetupFault::PrivilegeMissing,
@@ -127,5 +131,20 @@ impl From<Error> for StoreError {
 impl From<Error> for ExamineError {
     fn from(error: Error) -> Self {
         Self::classify(error.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wait_for_a_lock_is_no_outage() {
+        for (number, is_outage) in
+            [(LOCK_WAIT_TIMEOUT, false), (DEADLOCK, false), (1040, true), (LOGIN_REJECTED, true)]
+        {
+            let error = StoreError::from(Error::Server { number, message: String::new() });
+            assert_eq!(error.is_outage(), is_outage, "{number}");
+        }
     }
 }

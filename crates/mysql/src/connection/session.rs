@@ -100,7 +100,7 @@ pub(crate) struct Session {
 impl Session {
     pub(crate) async fn connect(options: MySqlConnectOptions) -> Result<Self> {
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, MySqlConnection::connect_with(&options));
-        let connection = Some(connecting.await.map_err(|_| StoreError::TimedOut(CONNECT_TIMEOUT))??);
+        let connection = Some(connecting.await.map_err(|_| StoreError::no_login(CONNECT_TIMEOUT))??);
         let mut session = Self {
             connection,
             options,

@@ -63,14 +63,23 @@ impl<R> JobProgress<R> {
     }
 }
 
+/// What a failure shows about the job's store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StoreState {
+    Answers,
+    /// It cannot be reached or logged in to, so the jobs of its other boundaries fail too.
+    Down,
+    /// The job may only have waited, in a queue or for another client.
+    Unknown,
+}
+
 /// The error of a failed job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JobFailure {
     pub(crate) cause: String,
     /// Whether the job only waits for another client to finish. If so, the backoff does not grow.
     pub(crate) is_transient: bool,
-    /// Whether the store cannot be reached or logged in to, so that the jobs of its other boundaries fail too.
-    pub(crate) is_outage: bool,
+    pub(crate) store: StoreState,
     /// Whether the failure is evidence against the boundary's last proof.
     pub(crate) voids_proof: bool,
     /// The condition reason, if the backend held an activation back.
@@ -87,7 +96,7 @@ impl JobFailure {
         Self {
             cause,
             is_transient: true,
-            is_outage: false,
+            store: StoreState::Unknown,
             voids_proof: false,
             reason: None,
             fault: None,
@@ -101,7 +110,7 @@ impl From<String> for JobFailure {
         Self {
             cause,
             is_transient: false,
-            is_outage: false,
+            store: StoreState::Answers,
             voids_proof: false,
             reason: None,
             fault: None,
@@ -112,12 +121,12 @@ impl From<String> for JobFailure {
 
 impl From<StoreError> for JobFailure {
     fn from(error: StoreError) -> Self {
-        let fault = error.fault();
-        let is_outage = match fault {
-            Some(fault) => !fault.follows_login(),
-            None => !error.is_busy() && !matches!(error, StoreError::Refused(_)),
+        let store = match &error {
+            error if error.is_outage() => StoreState::Down,
+            StoreError::TimedOut(_) => StoreState::Unknown,
+            _ => StoreState::Answers,
         };
-        Self { is_outage, fault, ..error.to_string().into() }
+        Self { store, fault: error.fault(), ..error.to_string().into() }
     }
 }
 
@@ -174,7 +183,7 @@ impl<T, R: Clone> Job<T, R> {
     }
 
     /// Records the result of an attempt.
-    fn end(&mut self, result: Result<R, JobFailure>, awaits_store: bool) {
+    fn end(&mut self, result: Result<R, JobFailure>, awaits_store: bool, max_outage_backoff: Duration) {
         self.state = match result {
             Ok(result) => JobState::Done(result),
             Err(cause) => {
@@ -182,8 +191,12 @@ impl<T, R: Clone> Job<T, R> {
                     // A long wait must not lengthen the backoff of an error that follows it.
                     self.attempts = 0;
                 }
-                let wait =
-                    if awaits_store { MAX_OUTAGE_WAIT } else { backoff_after(self.attempts, MAX_BACKOFF) };
+                let wait = match cause.store {
+                    StoreState::Down if awaits_store => MAX_OUTAGE_WAIT,
+                    // If its store was down after all, the job must notice as soon that it is back.
+                    StoreState::Unknown => backoff_after(self.attempts, max_outage_backoff),
+                    StoreState::Down | StoreState::Answers => backoff_after(self.attempts, MAX_BACKOFF),
+                };
                 JobState::Failed { cause, retry_at: Instant::now() + wait }
             }
         };
@@ -303,15 +316,16 @@ where
             let Some(result) = result else { return };
             let failure = result.as_ref().err();
             let event = if failure.is_some() { JobEvent::Failed } else { JobEvent::Succeeded };
-            // A transient failure may only have waited in a queue.
-            let has_answered = failure.is_none_or(|failure| !failure.is_outage && !failure.is_transient);
-            let outage = store.zip(failure.filter(|failure| failure.is_outage).map(|failure| failure.fault));
+            let has_answered = failure.is_none_or(|failure| failure.store == StoreState::Answers);
+            let outage = store.zip(
+                failure.filter(|failure| failure.store == StoreState::Down).map(|failure| failure.fault),
+            );
             let mut jobs = all.lock();
             let mut attempts = None;
             if jobs.get(&key).is_some_and(|job| job.serial == serial && job.is_abandoned) {
                 jobs.remove(&key);
             } else if let Some(job) = jobs.get_mut(&key).filter(|job| job.serial == serial) {
-                job.end(result, outage.is_some());
+                job.end(result, outage.is_some(), outages.max_backoff);
                 attempts = Some(job.attempts);
             }
             drop(jobs);
@@ -575,7 +589,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn jobs_that_are_no_longer_needed_do_not_hold_up_one_that_is() {
-        let locks = Locks::failing(500, StoreError::TimedOut(MINUTE));
+        let locks = Locks::failing(500, StoreError::no_login(MINUTE));
         sleep(MINUTE).await;
         locks.have_given_up.store(true, Ordering::Relaxed);
         *locks.error.lock() = None;
@@ -585,7 +599,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn all_jobs_learn_of_a_new_cause() {
-        let locks = Locks::failing(50, StoreError::TimedOut(MINUTE));
+        let locks = Locks::failing(50, StoreError::no_login(MINUTE));
         sleep(MINUTE).await;
         *locks.error.lock() = Some(StoreError::setup(SetupFault::LoginFailed, "wrong password"));
         sleep(MAX_TAKEOVER_BACKOFF * 3).await;
@@ -593,9 +607,28 @@ mod tests {
         assert!((0..50).all(is_current));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_job_that_timed_out_is_retried_without_waiting_for_the_others_of_its_store() {
+        for (error, are_all_retried) in
+            [(StoreError::TimedOut(MINUTE), true), (StoreError::no_login(MINUTE), false)]
+        {
+            let locks = Locks::failing(50, error);
+            sleep(MIN_BACKOFF * 3 / 2).await;
+            assert_eq!(locks.attempts.load(Ordering::Relaxed) >= 100, are_all_retried);
+        }
+    }
+
     #[test]
-    fn a_busy_boundary_is_no_outage() {
-        let errors = [StoreError::busy("a"), StoreError::unreachable("a"), StoreError::TimedOut(MINUTE)];
-        assert_eq!(errors.map(|error| JobFailure::from(error).is_outage), [false, true, true]);
+    fn only_a_failure_of_the_store_itself_is_an_outage() {
+        for (error, expected) in [
+            (StoreError::unreachable("a"), StoreState::Down),
+            (StoreError::no_login(MINUTE), StoreState::Down),
+            (StoreError::setup(SetupFault::LoginFailed, "a"), StoreState::Down),
+            (StoreError::setup(SetupFault::TableMissing, "a"), StoreState::Answers),
+            (StoreError::busy("a"), StoreState::Answers),
+            (StoreError::TimedOut(MINUTE), StoreState::Unknown),
+        ] {
+            assert_eq!(JobFailure::from(error.clone()).store, expected, "{error}");
+        }
     }
 }

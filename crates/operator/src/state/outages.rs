@@ -86,7 +86,7 @@ impl Outages {
         }
     }
 
-    /// Lets a job wait, ahead of those that have failed as often or more. Their timeouts may be their own boundaries'.
+    /// Lets a job wait, ahead of those that have failed as often or more. Their errors may be their own boundaries'.
     pub(super) fn wait(self: &Arc<Self>, store: StoreId, fault: Option<SetupFault>, waiter: Waiter) {
         // The jobs that wait report a cause that no longer applies.
         let has_other_cause = self.all.lock().get(&store).is_some_and(|outage| outage.fault != fault);

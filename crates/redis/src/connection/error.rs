@@ -122,7 +122,7 @@ impl DriverError {
     pub(crate) fn to_backend(&self) -> StoreError {
         let error = match self.cause {
             DriverFault::Timeout => StoreError::TimedOut(TIMEOUT),
-            DriverFault::Moved | DriverFault::Migrating => StoreError::unreachable(format!(
+            DriverFault::Moved | DriverFault::Migrating => StoreError::busy(format!(
                 "the Redis Cluster is migrating the keys to another node: wait for it to finish, or repair \
                  it with redis-cli --cluster fix ({self})"
             )),
