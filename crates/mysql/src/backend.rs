@@ -8,14 +8,14 @@ use fencedlock_core::api::{
 use fencedlock_rules::coverage::{GuardId, Permissions};
 use fencedlock_store::{
     Activation, Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation,
-    Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
+    Owner, PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
     access::LoginCache,
     blocked,
     scheduler::{Schedulers, Work},
     sql_rules::{self, MAX_ACTIVATION_WAIT, POLL_PERIOD},
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::{
     audit::coverage::{self, Inventories},
@@ -160,9 +160,13 @@ impl MySql {
         Ok(coverage::read(&self.context, &self.inventories, by_name).await?)
     }
 
+    async fn enter_fence_read(&self) -> Result<QueuedFenceRead<'_>, StoreError> {
+        let turn = self.context.server.tenant.enter_unless_down(Work::Takeover).await?;
+        Ok(turn.during(self.read_fence().err_into::<StoreError>()))
+    }
+
     async fn read_fence(&self) -> Result<Observation> {
         let template = &self.context.template;
-        let _turn = self.context.server.tenant.enter(Work::Takeover).await;
         let row = GuardRow::read(&mut self.context.connect().await?, template).await?;
         Ok(Observation { trusted: row.is_some(), fence: row.and_then(|row| row.fence(template)) })
     }
@@ -184,9 +188,8 @@ impl MySql {
             blocked::is_blocked(&context.shared.blocked, context.template.id.clone(), owner.epoch);
         let mut work = if is_blocked { Work::BlockedTakeover } else { Work::Takeover };
         let (_turn, mut session) = loop {
-            let Ok(turn) = timeout_at(deadline, context.server.tenant.enter(work)).await else {
-                let outage = context.server.outage.lock().clone();
-                return outage.map_or_else(|| Ok(sql_rules::blocked_by_queue()), |error| Err(error.into()));
+            let Some(turn) = context.server.tenant.enter_by(deadline, work).await? else {
+                return Ok(sql_rules::blocked_by_queue());
             };
             let mut session = context.connect().await?;
             Server::read(&mut session).await?;
@@ -262,7 +265,11 @@ pub fn with_schedulers(backend: MySql, schedulers: &Schedulers) -> MySql {
 
 impl Backend for MySql {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
-        self.read_fence().err_into().boxed()
+        Box::pin(async { self.queue_fence_read().await?.await })
+    }
+
+    fn queue_fence_read(&self) -> BoxFuture<'_, Result<QueuedFenceRead<'_>, StoreError>> {
+        self.enter_fence_read().boxed()
     }
 
     fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {

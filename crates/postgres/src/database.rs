@@ -73,20 +73,17 @@ impl Database {
 
     /// Waits for a turn, and returns a session on the server that the address has led to at or after `since`.
     pub(super) async fn session(&self, work: Work, since: Instant) -> Result<(Session, Turn), StoreError> {
-        let turn = self.pool.tenant.enter(work).await;
+        let turn = self.pool.tenant.enter_unless_down(work).await?;
         let (_, session) = self.pool.connect(since).await.map_err(ExamineError::into_inner)?;
         Ok((session, turn))
     }
 
-    /// Returns a session for reading a boundary's fence.
-    pub(super) async fn for_fence_read(&self, boundary: &Declaration) -> Result<(Session, Turn), StoreError> {
-        let now = Instant::now();
-        {
-            let mut fence_reads = self.fence_reads.lock();
-            fence_reads.retain(|_, requested| requested.elapsed() < MAX_TAKEOVER_TIME);
-            fence_reads.insert(boundary.clone(), now);
-        }
-        self.session(Work::Takeover, now).await
+    /// Records that a boundary's fence read is requested now, and returns that time.
+    pub(super) fn record_fence_read(&self, boundary: &Declaration) -> Instant {
+        let (now, mut fence_reads) = (Instant::now(), self.fence_reads.lock());
+        fence_reads.retain(|_, requested| requested.elapsed() < MAX_TAKEOVER_TIME);
+        fence_reads.insert(boundary.clone(), now);
+        now
     }
 
     /// Returns a session for an activation. The first one after a fence read may rely on any recent connection that was
@@ -104,7 +101,7 @@ impl Database {
         work: Work,
     ) -> Result<Option<(Session, Turn)>, StoreError> {
         let requested = Instant::now();
-        let Ok(turn) = tokio::time::timeout(MAX_ACTIVATION_WAIT, self.pool.tenant.enter(work)).await else {
+        let Some(turn) = self.pool.tenant.enter_by(requested + MAX_ACTIVATION_WAIT, work).await? else {
             return Ok(None);
         };
         let (_, session) = self.pool.connect(requested).await.map_err(ExamineError::into_inner)?;

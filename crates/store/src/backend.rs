@@ -125,6 +125,9 @@ pub enum Urgency {
 /// An examination that has had its turn in a queue, and has not started yet.
 pub type QueuedExamination<'a> = BoxFuture<'a, Result<Examination, ExamineError>>;
 
+/// A fence read that has had its turn in a queue, and has not started yet.
+pub type QueuedFenceRead<'a> = BoxFuture<'a, Result<Observation, StoreError>>;
+
 /// For a store whose examinations wait in no queue.
 pub fn unqueued<'a>(
     examination: impl Future<Output = Result<Examination, ExamineError>> + Send + 'a,
@@ -137,6 +140,12 @@ pub fn unqueued<'a>(
 pub trait Backend: Send + Sync + fmt::Debug {
     /// Reads the fence. Changes nothing.
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>>;
+
+    /// Waits until the store has capacity for [`Backend::observe`], and returns that unstarted, so that the caller's
+    /// timeout does not include the wait. Fails if the store is found to be down meanwhile.
+    fn queue_fence_read(&self) -> BoxFuture<'_, Result<QueuedFenceRead<'_>, StoreError>> {
+        Box::pin(std::future::ready(Ok(self.observe())))
+    }
 
     /// Moves the fence up to a grant, by the rule of [`step`](crate::step), or reports what that waits for. The flag
     /// states that neither the boundary's status nor the lock's shows a contract.

@@ -34,7 +34,7 @@ pub mod write_access;
 pub use access::{ConnectionSource, Connector};
 pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, PollCallback,
-    QueuedExamination, Urgency, unqueued,
+    QueuedExamination, QueuedFenceRead, Urgency, unqueued,
 };
 pub use error::StoreError;
 pub use fence::{Activation, Fence, Owner, admits, step};

@@ -166,7 +166,7 @@ impl Candidates {
 
 impl Inventory {
     async fn read(context: &Context) -> Result<Self> {
-        let _turn = context.server.tenant.enter(Work::Read).await;
+        let _turn = context.server.tenant.enter_unless_down(Work::Read).await?;
         let session = &mut context.connect().await?;
         OwnGrants::read(session).await?.require_full_view(true)?;
         let privileges = Privileges::read(session).await?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use fencedlock_store::{
-    Connector, StoreError,
+    Connector,
     proof::ProbeResults,
     recent::RecentReads,
     replication::ReplicationLog,
@@ -11,7 +11,6 @@ use fencedlock_store::{
     sql_rules::POLL_PERIOD,
     weak_map::WeakMap,
 };
-use parking_lot::Mutex;
 
 use super::{tracker::Tracker, url};
 
@@ -29,8 +28,6 @@ pub struct SharedServer {
     pub(crate) tenant: Tenant,
     /// By guard ID, while the boundary is polled.
     pub(crate) trackers: WeakMap<String, Tracker>,
-    /// Why the server did not answer the last poll.
-    pub(crate) outage: Mutex<Option<StoreError>>,
     pub replication: ReplicationLog,
     /// By the kind of guard. Only results in which every probe passed.
     pub(crate) canaries: RecentReads<String, ProbeResults>,
@@ -41,7 +38,6 @@ impl SharedServer {
         Arc::new(Self {
             tenant: Tenant::new(access.clone(), namespace, DRIVER, schedulers),
             trackers: WeakMap::default(),
-            outage: Mutex::default(),
             replication: ReplicationLog::default(),
             canaries: RecentReads::new(POLL_PERIOD),
         })

@@ -123,17 +123,14 @@ async fn check(members: &[Arc<Member>]) {
     let tenant = &context.server.tenant;
     // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
     let Ok(_turn) = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await else {
-        let error = StoreError::TimedOut(POLL_TIMEOUT);
-        *context.server.outage.lock() = Some(error.clone());
-        return fail(members, &error, Instant::now());
+        return fail(members, &StoreError::TimedOut(POLL_TIMEOUT), Instant::now());
     };
     let (began, mut round) = (Instant::now(), Round::default());
     let mut open: Option<(Session, Server)> = None;
     for (index, member) in members.iter().enumerate() {
         if open.as_ref().is_none_or(|(session, _)| !session.is_usable()) {
             let connected = step(connect(context, open.take().map(|(session, _)| session))).await;
-            let outage = connected.as_ref().err().filter(|error| !matches!(error, StoreError::Refused(_)));
-            *context.server.outage.lock() = outage.cloned();
+            tenant.record_check(connected.as_ref().err());
             match connected {
                 Ok(connected) => open = Some(connected),
                 Err(error) => return fail(&members[index..], &error, began),

@@ -26,7 +26,7 @@ pub(super) async fn unblock(members: &[Arc<Member>]) {
     };
     // The checks report an outage.
     if let Ok(Err(error)) = tokio::time::timeout(POLL_TIMEOUT, search).await
-        && first.context.server.outage.lock().is_none()
+        && first.context.server.tenant.outage().is_none()
     {
         tracing::warn!(boundary = first.context.template.boundary, %error, "cannot terminate the blockers of a take");
     }

@@ -55,15 +55,19 @@ pub(crate) fn start_reads(
         _ => None,
     });
     let boundaries: ReadableBoundaries = present.collect();
-    let is_expired = |(_, object, _): &(String, Arc<WriteBoundary>, Arc<dyn Backend>)| {
-        let read = shard.jobs.fence_reads.peek(&key_of(&**object), &spec_version(object));
-        matches!(read, Some(JobProgress::Done((at, _))) if at.elapsed() > max_read_age(shard))
+    let is_older = |object: &WriteBoundary, age: Duration| {
+        let read = shard.jobs.fence_reads.peek(&key_of(object), &spec_version(object));
+        matches!(read, Some(JobProgress::Done((at, _))) if at.elapsed() > age)
     };
-    if boundaries.iter().any(is_expired) {
-        forget_fences(shard, entries);
+    let max_age = max_read_age(shard);
+    if boundaries.iter().any(|(_, object, _)| is_older(object, max_age)) {
+        // Also repeats the reads that could expire meanwhile. One that has just passed a long queue stays.
+        for (_, object, _) in boundaries.iter().filter(|(_, object, _)| is_older(object, max_age / 2)) {
+            shard.jobs.fence_reads.forget(&key_of(&**object));
+        }
     }
     for (_, object, backend) in &boundaries {
-        let work = || observe(shard, Arc::clone(backend));
+        let work = || observe(Arc::clone(backend), shard.settings.backend_timeout);
         shard.jobs.fence_reads.get_or_start(
             &key_of(&**object),
             &spec_version(object),
@@ -137,13 +141,11 @@ pub(crate) fn forget_fences(shard: &Shard, entries: &[BoundaryEntry]) {
     }
 }
 
-fn observe(
-    shard: &Shard,
-    backend: Arc<dyn Backend>,
-) -> impl Future<Output = Result<FenceRead, JobFailure>> + Send + use<> {
-    let timeout = shard.settings.backend_timeout;
+/// Reads a fence. Neither the timeout nor the result's age includes the wait in the backend's queue.
+async fn observe(backend: Arc<dyn Backend>, timeout: Duration) -> Result<FenceRead, JobFailure> {
+    let read = backend.queue_fence_read().await?;
     let started = Instant::now();
-    async move { with_timeout(timeout, backend.observe()).await.map(|observation| (started, observation)) }
+    Ok((started, with_timeout(timeout, read).await?))
 }
 
 /// Requeues a lock. If its job has made progress, it goes first, so that takeovers in progress end before others begin.
@@ -151,4 +153,51 @@ pub(crate) fn waker(shard: &Arc<Shard>, lock: &ObjectKey) -> impl Fn(JobEvent) +
     let queue = shard.lock_queue.clone();
     let lock = lock.clone();
     move |event| if event.is_progress() { queue.push_first(&lock) } else { queue.push(&lock) }
+}
+
+#[cfg(test)]
+mod tests {
+    use fencedlock_memory::{Behaviour, Memory};
+    use fencedlock_store::{
+        ExamineRequest, Handover, QueuedExamination, QueuedFenceRead, StoreError, Urgency,
+    };
+    use futures::{FutureExt, future::BoxFuture};
+
+    use super::*;
+
+    /// A backend whose fence reads wait an hour for their turn.
+    #[derive(Debug)]
+    struct Congested(Memory);
+
+    impl Backend for Congested {
+        fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
+            Box::pin(async { self.queue_fence_read().await?.await })
+        }
+
+        fn queue_fence_read(&self) -> BoxFuture<'_, Result<QueuedFenceRead<'_>, StoreError>> {
+            tokio::time::sleep(Duration::from_hours(1)).map(move |()| Ok(self.0.observe())).boxed()
+        }
+
+        fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {
+            self.0.activate(owner, false)
+        }
+
+        fn examine<'a>(
+            &'a self,
+            request: &'a ExamineRequest,
+            urgency: Urgency,
+        ) -> BoxFuture<'a, QueuedExamination<'a>> {
+            self.0.examine(request, urgency)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_timeout_of_a_fence_read_starts_after_its_queue() {
+        for (behaviour, is_read) in [(Behaviour::Honest, true), (Behaviour::Slow, false)] {
+            let store = Memory::default();
+            store.behave(behaviour);
+            let read = observe(Arc::new(Congested(store)), Duration::from_secs(10)).await;
+            assert_eq!(read.is_ok(), is_read, "{read:?}");
+        }
+    }
 }

@@ -4,7 +4,10 @@ use fencedlock_core::{
     api::GuardMode,
     epoch::{Epoch, Holder},
 };
-use fencedlock_store::{Activation, Observation, StoreError, blocked, scheduler::Work, sql_rules};
+use fencedlock_store::{
+    Activation, ExamineError, Observation, QueuedFenceRead, StoreError, blocked, scheduler::Work, sql_rules,
+};
+use tokio::time::Instant;
 
 use super::backend::{Postgres, install_error};
 use crate::{
@@ -176,8 +179,14 @@ impl Postgres {
         }
     }
 
-    pub(super) async fn read_fence(&self) -> Result<Observation, StoreError> {
-        let (session, _turn) = self.database.for_fence_read(&self.declaration).await?;
+    pub(super) async fn enter_fence_read(&self) -> Result<QueuedFenceRead<'_>, StoreError> {
+        let requested = self.database.record_fence_read(&self.declaration);
+        let turn = self.database.pool.tenant.enter_unless_down(Work::Takeover).await?;
+        Ok(turn.during(self.read_fence(requested)))
+    }
+
+    async fn read_fence(&self, requested: Instant) -> Result<Observation, StoreError> {
+        let (_, session) = self.database.pool.connect(requested).await.map_err(ExamineError::into_inner)?;
         let record = guard::read_record(session.reader(), &self.names).await?;
         self.database.pool.release(session);
         Ok(Observation {

@@ -5,8 +5,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use fencedlock_core::api::{BoundarySpecAdditions, GuardMode, PostgresBoundary, Problem};
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Connector, ExamineRequest, Handover, Observation, Owner,
-    PollCallback, QueuedExamination, Replication, StoreError, Urgency, blocked::BlockedActivations,
-    scheduler::Schedulers, sql_rules, sql_rules::POLL_PERIOD,
+    PollCallback, QueuedExamination, QueuedFenceRead, Replication, StoreError, Urgency,
+    blocked::BlockedActivations, scheduler::Schedulers, sql_rules, sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -247,7 +247,11 @@ pub(crate) fn script_template(
 
 impl Backend for Postgres {
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
-        self.read_fence().boxed()
+        Box::pin(async { self.queue_fence_read().await?.await })
+    }
+
+    fn queue_fence_read(&self) -> BoxFuture<'_, Result<QueuedFenceRead<'_>, StoreError>> {
+        self.enter_fence_read().boxed()
     }
 
     fn activate<'a>(&'a self, owner: &'a Owner, _: bool) -> BoxFuture<'a, Result<Handover, StoreError>> {

@@ -169,7 +169,10 @@ impl Checker<'_> {
         // A check that gets no turn is reported like one that gets no answer, because it leaves changes unnoticed too.
         let tenant = &self.pool.tenant;
         let _turn = timeout(POLL_TIMEOUT, tenant.enter(Work::Check)).await.map_err(timed_out)?;
-        let session = match timeout(POLL_TIMEOUT, self.connect()).await.map_err(timed_out)? {
+        let connected = timeout(POLL_TIMEOUT, self.connect()).await;
+        let connected = connected.unwrap_or_else(|_| Err(StoreError::TimedOut(POLL_TIMEOUT).into()));
+        tenant.record_check(connected.as_ref().err().map(ExamineError::inner));
+        let session = match connected {
             Ok(session) => session,
             Err(ExamineError::VoidsProof(error)) => {
                 for member in *unchecked {

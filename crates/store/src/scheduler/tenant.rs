@@ -6,14 +6,15 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
     net::lookup_host,
-    time::{Instant, sleep, timeout},
+    sync::watch,
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 use super::{
     policy::{Request, Work},
     queues::{Idle, Scheduler, Turn},
 };
-use crate::{access::Connector, recent::RecentReads, weak_map::WeakMap};
+use crate::{access::Connector, error::StoreError, recent::RecentReads, weak_map::WeakMap};
 
 /// After this time, a host name stands for its address.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -45,6 +46,8 @@ pub struct Tenant {
     schedulers: Schedulers,
     location: Mutex<Location>,
     first_address: RecentReads<(), ()>,
+    /// Why the last check could not connect.
+    outage: watch::Sender<Option<StoreError>>,
 }
 
 /// Without an address, the tenant has a scheduler of its own, and none of its operations can connect.
@@ -70,6 +73,7 @@ impl Tenant {
             schedulers: schedulers.clone(),
             location: Mutex::default(),
             first_address: RecentReads::default(),
+            outage: watch::Sender::new(None),
         }
     }
 
@@ -99,6 +103,48 @@ impl Tenant {
                 return turn;
             }
         }
+    }
+
+    /// Like [`Self::enter`], but fails once a check finds the server down. Otherwise a long queue would wait for one
+    /// hanging login after another.
+    pub async fn enter_unless_down(&self, work: Work) -> Result<Turn, StoreError> {
+        let mut checks = self.outage.subscribe();
+        let next_outage = async {
+            while checks.changed().await.is_ok() {
+                if let Some(error) = self.outage() {
+                    return Some(error);
+                }
+            }
+            None
+        };
+        tokio::select! {
+            biased;
+            turn = self.enter(work) => Ok(turn),
+            Some(error) = next_outage => Err(error),
+        }
+    }
+
+    /// Like [`Self::enter`], but gives up at `deadline`: with the outage if there is one, and otherwise with `None`.
+    pub async fn enter_by(&self, deadline: Instant, work: Work) -> Result<Option<Turn>, StoreError> {
+        let turn = timeout_at(deadline, self.enter(work)).await.ok();
+        match self.outage() {
+            Some(error) if turn.is_none() => Err(error),
+            _ => Ok(turn),
+        }
+    }
+
+    /// Records that a check has connected, or its error.
+    pub fn record_check(&self, error: Option<&StoreError>) {
+        let outage = error.map(|error| match error {
+            StoreError::TimedOut(limit) => StoreError::no_login(*limit),
+            other => other.clone(),
+        });
+        self.outage.send_replace(outage.filter(StoreError::is_outage));
+    }
+
+    /// The outage that the last check has found.
+    pub fn outage(&self) -> Option<StoreError> {
+        self.outage.borrow().clone()
     }
 
     /// Records the `host:port` that an operation is about to connect to. Host names with one IP address have one scheduler.

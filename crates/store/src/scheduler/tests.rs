@@ -22,7 +22,7 @@ use super::{
     policy::{BUDGET, Decision, Request, Running, decide},
 };
 use crate::{
-    ConnectionSource, ExamineRequest, Urgency,
+    ConnectionSource, ExamineRequest, StoreError, Urgency,
     resolve::{ChannelBinding, ServerAddress},
 };
 
@@ -200,6 +200,28 @@ async fn the_oldest_idle_session_gives_way_only_when_its_connection_is_needed() 
         idle.into_iter().filter_map(super::Idle::take).collect::<Vec<_>>(),
         (2..BUDGET - 1).collect::<Vec<_>>()
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_outage_of_its_own_settings_ends_the_wait_of_an_operation() {
+    let (tenants, down) = (tenants(BUDGET), StoreError::unreachable("refused"));
+    let (tenant, mut turns) = (&tenants[0], fill(&tenants).await);
+    let give_up = async || tenant.enter_by(Instant::now(), Takeover).await.map(|turn| turn.is_some());
+    let mut waiting = Box::pin(tenant.enter_unless_down(Takeover));
+    assert!(poll!(&mut waiting).is_pending());
+    tenants[1].record_check(Some(&down));
+    tenant.record_check(Some(&StoreError::busy("locked")));
+    assert_eq!(give_up().await, Ok(false));
+    assert!(poll!(&mut waiting).is_pending());
+
+    tenant.record_check(Some(&down));
+    assert_eq!(waiting.await.err(), Some(down.clone()));
+    assert_eq!(give_up().await, Err(down));
+
+    let mut later = Box::pin(tenant.enter_unless_down(Takeover));
+    assert!(poll!(&mut later).is_pending(), "the server may be back");
+    turns.clear();
+    assert!(later.await.is_ok());
 }
 
 /// Starts slow operations of one kind until the policy objects, and returns their number.
