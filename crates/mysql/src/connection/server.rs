@@ -105,9 +105,11 @@ impl Server {
         ids.into_iter().find(|id| !id.is_empty()).unwrap_or_default()
     }
 
-    /// The identity, unless it is only the host name, which the servers of different namespaces often have in common.
-    pub(crate) fn unique_identity(&self) -> Option<&str> {
-        Some(self.identity()).filter(|identity| *identity != self.get("hostname"))
+    /// The identity with the host name, which tells a cloned server from its original. `None` if there is only the host
+    /// name, which the servers of different namespaces often have in common.
+    pub(crate) fn unique_identity(&self) -> Option<String> {
+        let (identity, host) = (self.identity(), self.get("hostname"));
+        (identity != host).then(|| format!("{identity} {host}"))
     }
 
     /// The cause, if a crash may roll back the fence.

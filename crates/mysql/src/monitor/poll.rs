@@ -183,7 +183,7 @@ async fn connect(context: &Context, replaced: Option<Session>) -> Result<(Sessio
     let server = Server::read(&mut session).await?;
     context.server.replication.record(server.replication());
     if let Some(identity) = server.unique_identity() {
-        context.server.tenant.identify(identity);
+        context.server.tenant.identify(&identity);
     }
     session.remember_results(failures);
     Ok((session, server))

@@ -21,6 +21,8 @@ pub(super) struct Scheduler {
     state: Mutex<State>,
     /// IDs rise, so they also order the waiting operations and the idle sessions by age.
     next_id: AtomicU64,
+    /// The identity of the server that has last taken this scheduler.
+    pub(super) identity: Mutex<String>,
 }
 
 #[derive(Default)]

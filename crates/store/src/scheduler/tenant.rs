@@ -21,12 +21,12 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a read waits for the examinations in the queue.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 
-/// A scheduler under one of its server's names. The name is forgotten when no tenant holds this any more.
-type Named = Arc<Arc<Scheduler>>;
+/// A scheduler under one of its server's names. The name is forgotten when no tenant holds it any more.
+type Named = Mutex<Arc<Scheduler>>;
 
 /// The schedulers of one operator, by the addresses and identities of their servers.
 #[derive(Clone, Default)]
-pub struct Schedulers(Arc<WeakMap<String, Arc<Scheduler>>>);
+pub struct Schedulers(Arc<WeakMap<String, Named>>);
 
 /// What the scheduler must know about a kind of server.
 #[derive(Clone, Copy)]
@@ -54,13 +54,13 @@ pub struct Tenant {
 #[derive(Default)]
 struct Location {
     address: Option<String>,
-    by_address: Named,
-    by_identity: Option<Named>,
+    by_address: Arc<Named>,
+    by_identity: Option<Arc<Named>>,
 }
 
 impl Location {
     fn scheduler(&self) -> Arc<Scheduler> {
-        Arc::clone(&**self.by_identity.as_ref().unwrap_or(&self.by_address))
+        Arc::clone(&*self.by_identity.as_ref().unwrap_or(&self.by_address).lock())
     }
 }
 
@@ -159,13 +159,28 @@ impl Tenant {
         *self.location.lock() = Location { address: Some(address.to_owned()), by_address, by_identity: None };
     }
 
-    /// Records how the server has identified itself. That joins addresses that lead to it through different proxies. A
-    /// server that has restarted or failed over keeps its scheduler.
+    /// Records how the server has identified itself. That joins addresses that lead to it through different proxies.
+    ///
+    /// A new identity takes over the current scheduler, so a restart or a failover gives no new budget. If the former
+    /// identity answers again, they are two servers, and it gets a new scheduler.
     pub fn identify(&self, identity: &str) {
+        let take = |scheduler: Arc<Scheduler>| {
+            identity.clone_into(&mut scheduler.identity.lock());
+            scheduler
+        };
         let mut location = self.location.lock();
-        let current = || Arc::new(location.scheduler());
-        location.by_identity =
-            Some(self.schedulers.0.get_or_insert_with(format!("identity {identity}"), current));
+        let current = || Arc::new(Mutex::new(take(location.scheduler())));
+        let by_identity = self.schedulers.0.get_or_insert_with(format!("identity {identity}"), current);
+        {
+            let mut scheduler = by_identity.lock();
+            if *scheduler.identity.lock() != identity {
+                *scheduler = take(Arc::default());
+            }
+        }
+        location.by_identity = Some(by_identity);
+        // For the tenants at this address that have not logged in yet.
+        let scheduler = location.scheduler();
+        *location.by_address.lock() = scheduler;
     }
 
     /// Keeps a session open without work, for as long as the budget has room for it. Call it before the turn ends.

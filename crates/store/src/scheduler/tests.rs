@@ -307,3 +307,22 @@ async fn a_server_has_one_budget_under_all_its_names() {
     proxied.locate("127.0.0.1:3").await;
     assert!(!must_wait(&proxied), "the Secret names another server");
 }
+
+/// As behind a proxy that routes by host name, or after an address was given to another server.
+#[tokio::test(start_paused = true)]
+async fn two_servers_that_were_taken_for_one_separate() {
+    let tenants = tenants(BUDGET + 2);
+    let _turns = fill(&tenants).await;
+    let (red, blue, also_red) = (&tenants[0], &tenants[BUDGET], &tenants[BUDGET + 1]);
+    let must_wait = |tenant: &Tenant| tenant.enter(Takeover).now_or_never().is_none();
+    for (tenant, identity) in [(red, "red"), (also_red, "red"), (blue, "blue")] {
+        tenant.locate(SERVER).await;
+        tenant.identify(identity);
+    }
+    assert_eq!([also_red, blue].map(must_wait), [true, true], "it may be a restart");
+    for _ in 0..2 {
+        red.identify("red");
+        blue.identify("blue");
+        assert_eq!([also_red, blue].map(must_wait), [false, true]);
+    }
+}
