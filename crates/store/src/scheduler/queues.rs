@@ -12,7 +12,10 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
-use tokio::{sync::oneshot, task::JoinSet};
+use tokio::{
+    sync::{Notify, oneshot},
+    task::JoinSet,
+};
 
 use super::policy::{BUDGET, Decision, Request, Running, Work, connections, decide, is_only_examination};
 
@@ -21,6 +24,8 @@ pub(super) struct Scheduler {
     state: Mutex<State>,
     /// IDs rise, so they also order the waiting operations and the idle sessions by age.
     next_id: AtomicU64,
+    /// Notified when a queue has become empty.
+    emptied: Notify,
     /// The identity of the server that has last taken this scheduler.
     pub(super) identity: Mutex<String>,
 }
@@ -77,7 +82,11 @@ impl Scheduler {
     fn update(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         change(&mut state);
+        let queues = state.queues.len();
         state.dispatch();
+        if state.queues.len() < queues {
+            self.emptied.notify_waiters();
+        }
     }
 
     pub(super) async fn enter(self: &Arc<Self>, request: Request) -> Turn {
@@ -102,6 +111,18 @@ impl Scheduler {
 
     pub(super) fn is_waiting(&self, request: &Request) -> bool {
         self.state.lock().queues.iter().any(|(other, _)| other == request)
+    }
+
+    /// Returns once no operation with one of these requests waits.
+    pub(super) async fn until_none_waits(&self, requests: &[Request]) {
+        loop {
+            // Created first, so that it misses no notification.
+            let emptied = self.emptied.notified();
+            if !requests.iter().any(|request| self.is_waiting(request)) {
+                return;
+            }
+            emptied.await;
+        }
     }
 
     pub(super) fn keep<T: Send + 'static>(self: Arc<Self>, session: T) -> Idle<T> {

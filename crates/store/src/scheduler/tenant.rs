@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::{
     net::lookup_host,
     sync::watch,
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{Instant, timeout, timeout_at},
 };
 
 use super::{
@@ -196,11 +196,8 @@ impl Tenant {
     /// Waits briefly for the namespace's queued examinations. Each is followed by a read of the permissions, and one
     /// read can serve all.
     pub async fn pass_examinations(&self) {
-        let deadline = Instant::now() + BATCH_TIME;
-        while Instant::now() < deadline
-            && (self.has_backlog(Work::UrgentExamination) || self.has_backlog(Work::RoutineExamination))
-        {
-            sleep(BATCH_TIME / 20).await;
-        }
+        let requests = [Work::UrgentExamination, Work::RoutineExamination].map(|work| self.request(work));
+        let scheduler = self.scheduler();
+        timeout(BATCH_TIME, scheduler.until_none_waits(&requests)).await.unwrap_or_default();
     }
 }

@@ -224,6 +224,21 @@ async fn only_an_outage_of_its_own_settings_ends_the_wait_of_an_operation() {
     assert!(later.await.is_ok());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_read_waits_until_the_last_queued_examination_starts_but_not_for_long() {
+    let tenants = tenants(1);
+    for (count, expected) in [(1, 0), (3, 59), (100, 2_000)] {
+        let examinations = join_all((0..count).map(|_| run(&tenants[0], RoutineExamination, 30)));
+        let read = async {
+            sleep(Duration::from_millis(1)).await;
+            let requested = Instant::now();
+            tenants[0].pass_examinations().await;
+            requested.elapsed().as_millis()
+        };
+        assert_eq!(join(examinations, read).await.1, expected, "{count}");
+    }
+}
+
 /// Starts slow operations of one kind until the policy objects, and returns their number.
 fn saturate(running: &mut Vec<Running>, namespace: &str, work: Work, connections: usize) -> usize {
     let (request, before) = (Request { namespace: namespace.into(), work, connections }, running.len());
