@@ -13,7 +13,6 @@ pub mod error;
 pub mod fence;
 
 mod identity;
-pub mod limiter;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;

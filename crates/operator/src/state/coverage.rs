@@ -13,13 +13,15 @@ use fencedlock_rules::{
     finding::{Finding, Reason},
     recorded_findings,
 };
-use fencedlock_store::{
-    PermissionReader, StoreError, limiter::ConnectionLimiter, proof::default_limit, weak_map::WeakMap,
-};
+use fencedlock_store::{PermissionReader, StoreError, proof::default_limit, weak_map::WeakMap};
+use futures::future::BoxFuture;
 use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
-    background::JobProgress, guard_index::GuardIndex, interner::Interner, periodic::PeriodicJob,
+    background::{JobFailure, JobProgress, with_timeout},
+    guard_index::GuardIndex,
+    interner::Interner,
+    periodic::PeriodicJob,
     schedule::next_slot,
 };
 use crate::{
@@ -29,8 +31,8 @@ use crate::{
 
 /// How often permissions are read between examinations while targets are uncovered, so that a fix shows soon.
 const RECHECK: Duration = Duration::from_mins(1);
-/// The number of concurrent reads. Every boundary is checked at start-up, and each read takes a database
-/// connection.
+/// The number of concurrent reads. Every boundary is checked at start-up, and Redis and the API server have no
+/// scheduler.
 const MAX_CONCURRENT: usize = 16;
 /// How long a read counts towards that limit, so that a store that hangs does not block the checks of others.
 const PERMIT_TIME: Duration = Duration::from_secs(1);
@@ -53,12 +55,25 @@ fn share(
     Arc::new(Permissions { scope, writers, writable, exempt })
 }
 
+/// Runs a read. If it takes longer than [`PERMIT_TIME`], it drops its permit, and gets `timeout` to end.
+async fn read_with_permit<T>(
+    permit: impl Send,
+    mut read: BoxFuture<'static, Result<T, StoreError>>,
+    timeout: Duration,
+) -> Result<T, JobFailure> {
+    if let Ok(result) = tokio::time::timeout(PERMIT_TIME, &mut read).await {
+        return result.map_err(JobFailure::from);
+    }
+    drop(permit);
+    with_timeout(timeout, read).await
+}
+
 /// The coverage checks of one shard.
 pub(crate) struct CoverageChecks {
     records: PeriodicJob<CoverageRecord, SharedPermissions>,
-    limiter: Arc<ConnectionLimiter>,
+    permits: Arc<Semaphore>,
     targets: Arc<Interner<Writable>>,
-    /// Only one read of each namespace waits at the limiter, so that namespaces take turns.
+    /// Only one read of each namespace waits for a permit, so that namespaces take turns.
     namespaces: WeakMap<Option<String>, tokio::sync::Mutex<()>>,
     pub(crate) guards: Arc<GuardIndex>,
 }
@@ -156,7 +171,7 @@ impl CoverageChecks {
     pub(crate) fn new(guards: Arc<GuardIndex>) -> Self {
         Self {
             records: PeriodicJob::default(),
-            limiter: Arc::new(ConnectionLimiter::new(MAX_CONCURRENT, PERMIT_TIME, Semaphore::MAX_PERMITS)),
+            permits: Arc::new(Semaphore::new(MAX_CONCURRENT)),
             targets: Arc::default(),
             namespaces: WeakMap::default(),
             guards,
@@ -236,15 +251,13 @@ impl CoverageChecks {
             record.is_due = false;
             let previous = record.coverage.as_ref().or_else(|| boundary.status.as_ref()?.coverage.as_ref());
             let read = (reader.read)(previous.map(|coverage| coverage.writers.clone()).unwrap_or_default());
-            let (limiter, targets) = (Arc::clone(&self.limiter), Arc::clone(&self.targets));
+            let (permits, targets) = (Arc::clone(&self.permits), Arc::clone(&self.targets));
             let namespace = self.namespaces.get_or_default(boundary.metadata.namespace.clone());
             let work = async move {
                 let first = namespace.lock().await;
-                let _turn = limiter.enter().await;
+                let permit = permits.acquire().await;
                 drop(first);
-                let result = tokio::time::timeout(PERMIT_TIME + timeout, read).await;
-                let result = result.unwrap_or(Err(StoreError::TimedOut(timeout)));
-                Ok(share(result?, &targets))
+                Ok(share(read_with_permit(permit, read, timeout).await?, &targets))
             };
             run.start(work, queue);
         });
@@ -370,6 +383,19 @@ mod tests {
             record.set_coverage(coverage(next), start + after);
             assert_eq!(record.coverage == coverage(next), is_reported, "{next:?} after {after:?}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_that_hangs_returns_its_permit_before_it_times_out() {
+        let (permits, start) = (Semaphore::new(1), Instant::now());
+        let hanging = Box::pin(std::future::pending::<Result<(), StoreError>>());
+        let read = read_with_permit(permits.acquire().await, hanging, RECHECK);
+        let next = async {
+            let _permit = permits.acquire().await;
+            start.elapsed()
+        };
+        let (result, waited) = tokio::join!(read, next);
+        assert_eq!((result.is_err(), waited, start.elapsed()), (true, PERMIT_TIME, PERMIT_TIME + RECHECK));
     }
 
     #[test]
