@@ -27,6 +27,12 @@ pub fn program() -> &'static Path {
     })
 }
 
+/// Whether a program is in the folder of Cargo's optimised profiles. Of a copy elsewhere, that is unknown.
+pub fn is_release_build(program: &Path) -> bool {
+    fs::canonicalize(program)
+        .is_ok_and(|path| path.parent().is_some_and(|folder| folder.ends_with("release")))
+}
+
 /// `target/tmp`, the folder that `CARGO_TARGET_TMPDIR` names. Its files outlast the test.
 pub fn scratch_dir() -> PathBuf {
     let dir = profile_dir().with_file_name("tmp");
@@ -51,4 +57,20 @@ fn newer_source(program: &Path) -> Option<PathBuf> {
         .split_whitespace()
         .map(|source| PathBuf::from(source.replace('\0', " ")))
         .find(|source| source.starts_with(repository()) && modified(source) > Some(linked))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_program_of_the_release_profile_is_a_release_build() {
+        let target = tempfile::tempdir().unwrap();
+        for (folder, expected) in [("release", true), ("debug", false), ("release/copies", false)] {
+            let program = target.path().join(folder).join("fencedlock");
+            fs::create_dir_all(program.parent().unwrap()).unwrap();
+            fs::write(&program, "").unwrap();
+            assert_eq!(is_release_build(&program), expected, "{folder}");
+        }
+    }
 }

@@ -16,7 +16,7 @@ pub mod stored;
 pub mod tools;
 mod wait;
 
-pub use build_output::{program, scratch_dir};
+pub use build_output::{is_release_build, program, scratch_dir};
 pub use port::reserve_port;
 pub use repository::repository;
 pub use wait::{PollResult, TIMEOUT, eventually, eventually_blocking};

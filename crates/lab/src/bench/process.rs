@@ -9,14 +9,21 @@ use std::{
     time::{Duration, Instant},
 };
 
-use fencedlock_testkit::{repository, reserve_port, scratch_dir};
+use fencedlock_testkit::{is_release_build, repository, reserve_port, scratch_dir};
 
 use super::{memory, size::sized};
 
+const PROGRAM_VARIABLE: &str = "FENCEDLOCK_BENCH_PROGRAM";
+
 /// The static binary that `make bench` names, or else the one that cargo built.
 pub fn program() -> PathBuf {
-    std::env::var_os("FENCEDLOCK_BENCH_PROGRAM")
-        .map_or_else(|| fencedlock_testkit::program().to_owned(), PathBuf::from)
+    std::env::var_os(PROGRAM_VARIABLE).map_or_else(|| fencedlock_testkit::program().to_owned(), PathBuf::from)
+}
+
+/// Whether both the benchmark and its [`program`] are release builds.
+pub(super) fn is_optimised() -> bool {
+    !cfg!(debug_assertions)
+        && std::env::var_os(PROGRAM_VARIABLE).is_none_or(|path| is_release_build(Path::new(&path)))
 }
 
 /// The binary to benchmark.

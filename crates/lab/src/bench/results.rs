@@ -5,7 +5,7 @@ use std::fs;
 use fencedlock_testkit::repository;
 use serde_json::{Value, json};
 
-use super::size::is_tiny;
+use super::{process::is_optimised, size::is_tiny};
 
 const COMMAND: &str = "make bench";
 
@@ -37,9 +37,16 @@ impl Results {
         );
     }
 
-    /// Writes benches/results/latest.json, keeping the results of other benchmarks. A tiny run writes nothing.
+    /// Writes benches/results/latest.json, keeping the results of other benchmarks. A tiny or unoptimised run writes
+    /// nothing.
     pub fn write(&self) {
         if is_tiny() {
+            return;
+        }
+        if !is_optimised() {
+            println!(
+                "not saved: the benchmark and its program must be release builds, in Cargo's folder `release`"
+            );
             return;
         }
         let path = repository().join("benches/results/latest.json");
