@@ -181,6 +181,7 @@ impl GuardTemplate {
             ("@check_key_function@", escape_literal(&names.plain(CHECK_KEY))),
             ("@lock_function_prefix@", escape_literal(&names.lock_function_prefix())),
             ("@operator@", escape_literal(&self.operator)),
+            ("@is_probe@", include_str!("../sql/fragments/is_probe.plpgsql").trim_end().to_owned()),
             ("@patience@", interval(self.patience)),
             ("@observes@", (self.mode == GuardMode::Observe).to_string()),
             // Part of the function's body, so that a change of the shared functions causes an upgrade.

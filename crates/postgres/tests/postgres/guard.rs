@@ -508,3 +508,15 @@ async fn another_login_of_the_operator_is_an_upgrade() {
     assert!(examine(&second).await.answers.is_some());
     assert_eq!(examine(&boundary).await.refused, Some(0));
 }
+
+#[tokio::test]
+async fn an_application_cannot_pass_its_writes_off_as_probes() {
+    for (mode, outcome) in [(GuardMode::Enforce, "FL001"), (GuardMode::Observe, "ok")] {
+        let db = Db::new().await;
+        let boundary = db.boundary(mode);
+        examine(&boundary).await;
+        let writer = db.session(&db.writer).await;
+        assert_eq!(sqlstate(&writer, "set fencedlock.probe = on; delete from t").await, outcome);
+        assert_eq!(examine(&boundary).await.refused, Some(1), "{mode:?}");
+    }
+}
