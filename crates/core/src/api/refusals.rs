@@ -38,7 +38,7 @@ pub enum RefusalCause {
     FormerOwner,
     /// The write had no claim, so an application is locked out.
     NoClaim,
-    /// The guard is from an earlier release, which only counts.
+    /// The guard is from an earlier release, which only counts, or a crash of the server may have raised the count.
     #[default]
     Unknown,
 }

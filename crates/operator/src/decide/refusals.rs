@@ -48,7 +48,7 @@ pub(crate) fn update(new: &NewRefusals<'_>, additions: &mut BoundaryStatusAdditi
     let (counts, login) = match detail {
         RefusalDetail::Unknown => (vec![(RefusalCause::Unknown, new.count)], None),
         // A crash raises the counter by up to 32, and leaves the record of the last real refusal as it was.
-        RefusalDetail::Last { server_start: Some(start), .. } if was_read_before(new.boundary, *start) => {
+        RefusalDetail::Last { crashed_at: Some(crash), .. } if was_read_before(new.boundary, *crash) => {
             (vec![(RefusalCause::Unknown, new.count)], None)
         }
         RefusalDetail::Last { has_claim, login, .. } => {
@@ -131,8 +131,7 @@ mod tests {
 
     #[test]
     fn new_refusals_get_the_cause_that_their_guard_records() {
-        let last =
-            |has_claim| RefusalDetail::Last { has_claim, login: Some("app".into()), server_start: None };
+        let last = |has_claim| RefusalDetail::Last { has_claim, login: Some("app".into()), crashed_at: None };
         let mixed = [
             "FormerOwnerRefused 3 writes of a former owner during epoch 7",
             "WritesWithoutClaim 1 write without a claim",
@@ -167,11 +166,11 @@ mod tests {
     }
 
     #[test]
-    fn a_rise_across_a_restart_has_no_known_cause() {
+    fn a_rise_across_a_crash_has_no_known_cause() {
         let before = json!({"proof": {"provenAt": "1970-01-01T00:01:00Z", "server": "s", "guard": "g"}});
         for (second, reason) in [(30, "WritesWithoutClaim"), (90, "WritesRefused")] {
-            let server_start = Timestamp::from_second(second).ok();
-            let detail = RefusalDetail::Last { has_claim: false, login: None, server_start };
+            let crashed_at = Timestamp::from_second(second).ok();
+            let detail = RefusalDetail::Last { has_claim: false, login: None, crashed_at };
             let (notes, _) = read("Enforce", &before, detail);
             assert!(notes[0].starts_with(reason), "{notes:?}");
         }

@@ -10,7 +10,7 @@ use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use tokio_postgres::Row;
 
 use super::{tables::GuardedTable, template::GuardTemplate};
-use crate::{Session, guard};
+use crate::{Session, connection::catch, guard};
 
 /// The schema's limit for the name of a target.
 const MAX_TARGET: usize = 128;
@@ -56,13 +56,11 @@ pub(crate) async fn last_refused(
     let role: Option<String> = row.get("role");
     let application: String = row.get("application");
     let claim: Option<String> = row.get("claim");
-    // The server's ID is its start time in seconds, with a fraction.
-    let second = session.server_id.split('.').next().and_then(|second| second.parse().ok());
-    let server_start = second.and_then(|second| Timestamp::from_second(second).ok());
+    let crashed_at = if observes { None } else { last_crash(session).await? };
     let detail = claimed.map_or(RefusalDetail::Unknown, |has_claim| RefusalDetail::Last {
         has_claim,
         login: role.clone(),
-        server_start,
+        crashed_at,
     });
     let Some(role) = role else { return Ok((None, detail)) };
     let application = if application.is_empty() { String::new() } else { format!(" ({application})") };
@@ -73,4 +71,15 @@ pub(crate) async fn last_refused(
     };
     let log = if observes { String::new() } else { format!(" (process {pid} in the database's log)") };
     Ok((Some(format!("role {role}{application}, {claim}{log}")), detail))
+}
+
+/// The latest time at which the server may have recovered from a crash, which resets its statistics. Its start time
+/// is only the fallback: a clean restart changes that too, and the crash of a single process does not.
+async fn last_crash(session: &Session) -> Result<Option<Timestamp>, StoreError> {
+    let reset = "(select extract(epoch from stats_reset)::text from pg_stat_get_archiver())";
+    let reset = catch::evaluate(session, reset).await?.unwrap_or_default();
+    // The server's ID is its start time. Both are in seconds, with a fraction.
+    let seconds = if reset.is_empty() { &session.server_id } else { &reset };
+    let second = seconds.split('.').next().and_then(|second| second.parse().ok());
+    Ok(second.and_then(|second| Timestamp::from_second(second).ok()))
 }

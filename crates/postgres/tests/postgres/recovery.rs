@@ -7,7 +7,7 @@ use fencedlock_core::api::{GuardMode, LimitName};
 use fencedlock_postgres::Postgres;
 use fencedlock_store::{
     Activation, Backend, ExamineRequest,
-    proof::{Proven, conclude},
+    proof::{Proven, conclude, examination::RefusalDetail},
 };
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
@@ -275,4 +275,24 @@ async fn a_lost_fence_refuses_everybody_until_it_is_activated() {
     assert_ne!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "ok");
     assert_eq!(activate(&boundary, 7, "a").await, Activation::Activated, "the current owner continues");
     assert_eq!(sqlstate(&db.session_with_claim(&claim(7, "a")).await, "update t set v = v").await, "ok");
+}
+
+/// Recovery advances the counter of refusals, which the operator must not take for more writes without a claim.
+#[tokio::test]
+async fn the_last_refusal_comes_with_the_time_of_a_crash() {
+    let server = Server::start("refusals", &[]);
+    let db = Db::on(&server).await;
+    db.fenced(1, "a").await;
+    assert_eq!(sqlstate(&db.session(&db.writer).await, "delete from t").await, "FL001");
+    // This commit also makes the record of the refusal durable.
+    db.admin.batch_execute("create table durable ()").await.unwrap();
+    let crashed_at = async || match examine(&db.boundary(GuardMode::Enforce)).await.refusal_detail {
+        RefusalDetail::Last { has_claim: false, crashed_at: Some(time), .. } => time,
+        other => panic!("{other:?}"),
+    };
+    let before = crashed_at().await;
+    until(&db.admin, &format!("select date_part('epoch', now()) > {} + 1", before.as_second()), "t").await;
+    assert_eq!(crashed_at().await, before);
+    server.command("crash");
+    assert!(crashed_at().await > before);
 }
