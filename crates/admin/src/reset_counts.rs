@@ -1,7 +1,5 @@
 //! Has the operator leave the writes that were counted so far out of `status.observed`, and waits for the result.
 
-use std::time::Duration;
-
 use fencedlock_client::apiserver::error_message;
 use fencedlock_core::api::{WriteBoundary, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::{
@@ -35,8 +33,6 @@ pub async fn reset(handle: &LockHandle, boundary: WriteBoundary) -> Result<u64> 
         Patch::Merge(json!({"metadata": {"annotations": {COUNTS_RESET_ANNOTATION: reset.to_string()}}}));
     let patched = handle.boundaries().patch(&name, &PatchParams::default(), &patch).await;
     let patched = patched.map_err(|error| failed(error_message(&error)))?;
-    // A status has whole seconds, and a lower count replaces only one from an earlier second.
-    tokio::time::sleep(Duration::from_secs(1)).await;
     examined(handle, patched).await?;
     Ok(counted.status.and_then(|status| status.observed?.would_refuse).unwrap_or_default())
 }

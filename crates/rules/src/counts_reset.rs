@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use fencedlock_core::api::{ObservedWriter, WriteBoundary};
+use fencedlock_core::api::{BoundaryStatusAdditions, ObservedWriter, WriteBoundary};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
@@ -20,9 +20,10 @@ pub struct CountsReset {
 }
 
 impl CountsReset {
-    /// The boundary's last reset. A malformed annotation resets nothing.
+    /// The boundary's last reset, while it is in mode Observe. A malformed annotation resets nothing.
     pub fn of(boundary: &WriteBoundary) -> Option<Self> {
-        let (total, at) = boundary.annotations().get(COUNTS_RESET_ANNOTATION)?.split_once('@')?;
+        let annotation = boundary.annotations().get(COUNTS_RESET_ANNOTATION);
+        let (total, at) = annotation.filter(|_| boundary.spec.observes())?.split_once('@')?;
         Some(Self { total: total.parse().ok()?, at: at.parse().ok()? })
     }
 
@@ -34,6 +35,20 @@ impl CountsReset {
         let writers = status.observed.iter().flat_map(|observed| &observed.writers);
         let last_writes = writers.filter_map(|writer| Some(writer.last_at.as_ref()?.0));
         Some(Self { total: drill.refused?, at: last_writes.fold(drill.began_at.0, Timestamp::max) })
+    }
+
+    /// Whether a worker has used its claim since the reset. Until then, a count of zero shows nothing.
+    pub fn precedes(self, last_claim: Option<Timestamp>) -> bool {
+        // A status has whole seconds.
+        last_claim.is_some_and(|claimed| claimed.as_second() > self.at.as_second())
+    }
+
+    /// Whether `next` is the first status to show a claim since the reset. That is a reason to write it.
+    pub fn has_first_claim(self, recorded: &BoundaryStatusAdditions, next: &BoundaryStatusAdditions) -> bool {
+        let has_claim = |status: &BoundaryStatusAdditions| {
+            self.precedes(status.last_claim_at.as_ref().map(|time| time.0))
+        };
+        has_claim(next) && !has_claim(recorded)
     }
 
     /// The number of writes since the reset. A lower counter has restarted, so all its writes count.
@@ -68,7 +83,7 @@ mod tests {
             "drill": {"request": "r", "beganAt": time(1), "tookMicroseconds": 1, "refused": 9}});
         let boundary = |annotation: &str| -> WriteBoundary {
             let metadata = json!({"annotations": {COUNTS_RESET_ANNOTATION: annotation}});
-            let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres"});
+            let spec = json!({"lockRef": {"name": "a"}, "type": "Postgres", "mode": "Observe"});
             serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap()
         };
         assert_eq!(CountsReset::of(&boundary("now")), None);
@@ -78,5 +93,19 @@ mod tests {
         let is_listed =
             |second| reset.writer_since(serde_json::from_value(writer(second)).unwrap()).is_some();
         assert_eq!([3, 4].map(is_listed), [false, true]);
+    }
+
+    #[test]
+    fn only_the_first_claim_after_a_reset_is_news() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let status = |second: Option<i64>| -> BoundaryStatusAdditions {
+            serde_json::from_value(json!({"lastClaimAt": second.map(at)})).unwrap()
+        };
+        let reset = CountsReset { total: 0, at: at(5) };
+        for (recorded, next, is_news) in
+            [(None, 6, true), (Some(5), 6, true), (Some(4), 5, false), (Some(6), 7, false)]
+        {
+            assert_eq!(reset.has_first_claim(&status(recorded), &status(Some(next))), is_news, "{next}");
+        }
     }
 }

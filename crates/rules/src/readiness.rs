@@ -26,6 +26,9 @@ use super::{
 const FIRST_COUNT_DELAY: Duration = Duration::from_secs(15);
 /// The same for later writes, whose count is refreshed once a minute.
 const LATER_COUNT_DELAY: Duration = Duration::from_secs(75);
+/// The time after a reset in which writes may be published late: a poll may report those before the reset up to a
+/// minute after it, and reports the next ones a minute after that.
+const RESET_DELAY: Duration = Duration::from_secs(135);
 /// The number of role and table pairs that a status can list.
 const MAX_WRITERS: usize = 16;
 
@@ -173,21 +176,14 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     if !has_had_owner || status.limits.iter().any(|limit| limit.name == LimitName::NoClaimSeen) {
         return unknown("no worker has been seen since the guard was installed: let one run and write");
     }
-    let activated = status.fence.as_ref().and_then(|fence| fence.activated_at.as_ref());
     let reset = CountsReset::of(input.boundary);
-    let has_counted = observed.would_refuse > Some(0) || reset.is_some();
-    let delay = if has_counted { LATER_COUNT_DELAY } else { FIRST_COUNT_DELAY };
-    if reset.is_some_and(|reset| !is_older(reset.at, delay, now)) {
-        return unknown(&format!(
-            "the writes since the reset may not be counted yet: try again in {delay:?}"
-        ));
+    if reset.is_some_and(|reset| !reset.precedes(input.last_claim_at)) {
+        return unknown(
+            "no worker has been seen since the reset: let one write, and allow a minute for that to show",
+        );
     }
-    // A guard that has recorded no claim needs none when it is new either, or it has the limit `NoClaimSeen`.
-    if reset.zip(input.last_claim_at).is_some_and(|(reset, claimed)| claimed <= reset.at) {
-        return unknown("no worker has been seen since the reset: let one write, and run fencedlock drill");
-    }
-    if activated.is_some_and(|at| !is_older(at.0, delay, now)) {
-        return unknown(&format!("the latest owner's writes may not be counted yet: try again in {delay:?}"));
+    if let Some(seconds) = seconds_until_counted(input, status, reset) {
+        return unknown(&format!("the latest writes may not be counted yet: try again in {seconds}s"));
     }
     let period = match reset {
         Some(reset) => format!("since the reset {} ago", age(reset.at, now)),
@@ -197,6 +193,32 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     Readiness::Safe(format!(
         "no write {period} would have been refused (counted {counted} ago). {other_writers}"
     ))
+}
+
+/// The time until the counts include the first writes of the latest owner, and those since a reset. `None` if they do.
+fn seconds_until_counted(
+    input: &ReadinessInput<'_>,
+    status: &WriteBoundaryStatus,
+    reset: Option<CountsReset>,
+) -> Option<u64> {
+    let now = input.now;
+    let has_counted = status.observed.as_ref().is_some_and(|observed| observed.would_refuse > Some(0));
+    // This may be the first run since the reset, which is the only evidence.
+    let has_recent_claim =
+        input.last_claim_at.is_some_and(|claimed| !is_older(claimed, LATER_COUNT_DELAY, now));
+    let delay = if has_counted || reset.is_some() && has_recent_claim {
+        LATER_COUNT_DELAY
+    } else {
+        FIRST_COUNT_DELAY
+    };
+    let activated = status.fence.as_ref().and_then(|fence| fence.activated_at.as_ref());
+    let waits = [activated.map(|at| (at.0, delay)), reset.map(|reset| (reset.at, RESET_DELAY))];
+    let pending = waits.into_iter().flatten().filter(|&(start, delay)| !is_older(start, delay, now));
+    pending
+        .map(|(start, delay)| {
+            delay.as_secs().saturating_add_signed(start.duration_since(now).as_secs()).max(1)
+        })
+        .max()
 }
 
 /// Describes the counted writers, unless all of them are known to have stopped before `since`.
@@ -293,7 +315,7 @@ mod tests {
                 json!([{"name": "NoClaimSeen", "detail": "", "accepted": false}]),
                 "no worker",
             ),
-            ("/status/fence/activatedAt", json!("2026-12-01T11:59:50Z"), "may not be counted yet"),
+            ("/status/fence/activatedAt", json!("2026-12-01T11:59:50Z"), "try again in 5s"),
         ] {
             let readiness = assess_with(pointer, value, None);
             assert!(
@@ -304,27 +326,30 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_is_safe_once_later_writes_would_have_been_counted() {
-        let after_reset = |time: &str| {
-            let annotations = json!({"fencedlock.dev/counts-reset": format!("5@2026-12-01T{time}Z")});
-            assess_with("/metadata", json!({"generation": 2, "annotations": annotations}), None)
-        };
-        assert!(
-            matches!(after_reset("11:59:00"), Some(Readiness::Unknown(text)) if text.contains("since the reset"))
-        );
-        assert!(
-            matches!(after_reset("11:58:00"), Some(Readiness::Safe(text)) if text.contains("since the reset"))
-        );
-    }
-
-    #[test]
-    fn a_claim_before_the_reset_is_no_evidence() {
-        let annotations = json!({"fencedlock.dev/counts-reset": "5@2026-12-01T11:58:00Z"});
-        for (claimed, is_safe) in [("2026-12-01T11:57:00Z", false), ("2026-12-01T11:58:30Z", true)] {
-            let metadata = json!({"generation": 2, "annotations": annotations});
-            let readiness =
-                assess_with_all([("/metadata", metadata), ("/status/lastClaimAt", json!(claimed))], None);
-            assert_eq!(matches!(readiness, Some(Readiness::Safe(_))), is_safe, "{readiness:?}");
+    fn a_reset_is_safe_after_a_claim_once_later_writes_would_have_been_counted() {
+        let time = |minutes: &str| format!("2026-12-01T11:{minutes}Z");
+        for (reset, activated, claimed, expected) in [
+            ("50:00", "00:00", None, "unknown: no worker has been seen since the reset"),
+            ("50:00", "00:00", Some("50:00"), "unknown: no worker has been seen since the reset"),
+            ("50:00", "00:00", Some("50:01"), "safe: no write since the reset"),
+            ("59:00", "00:00", Some("59:10"), "try again in 75s"),
+            ("58:00", "00:00", Some("59:10"), "try again in 15s"),
+            ("58:00", "59:30", Some("59:40"), "try again in 45s"),
+            // A job that runs every minute always has a new owner.
+            ("50:00", "59:30", Some("55:00"), "safe: no write since the reset"),
+        ] {
+            let annotations = json!({"fencedlock.dev/counts-reset": format!("5@{}", time(reset))});
+            let edits = [
+                ("/metadata", json!({"generation": 2, "annotations": annotations})),
+                ("/status/fence/activatedAt", json!(time(activated))),
+                ("/status/lastClaimAt", json!(claimed.map(time))),
+            ];
+            let text = match assess_with_all(edits, None) {
+                Some(Readiness::Safe(text)) => format!("safe: {text}"),
+                Some(Readiness::Unknown(text)) => format!("unknown: {text}"),
+                other => panic!("{other:?}"),
+            };
+            assert!(text.contains(expected), "{reset} {activated} {claimed:?}: {text}");
         }
     }
 

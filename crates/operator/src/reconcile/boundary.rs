@@ -13,6 +13,7 @@ use fencedlock_core::{
     with_fields,
 };
 use fencedlock_rules::{
+    counts_reset::CountsReset,
     coverage::{Guard, GuardId, declared_ids},
     evidence::{BoundaryEvidence, Evidence, LockState},
     finding::Finding,
@@ -202,8 +203,9 @@ async fn write(
     let written_display = shard.caches.boundaries.derived(key, |derived| derived.written_display).flatten();
     let has_new_display = display
         .needs_write(DisplayDigest::new(&additions.status.problems, additions.status.mode), written_display);
-    let has_new_additions =
-        has_new_display || shard.caches.failovers.needs_write(key, next.replication.as_ref());
+    let has_new_additions = has_new_display
+        || CountsReset::of(boundary).is_some_and(|reset| reset.has_first_claim(&additions.status, &next))
+        || shard.caches.failovers.needs_write(key, next.replication.as_ref());
     let recorded = if boundary.status.as_ref() == Some(&decision.status) && !has_new_additions {
         decision.status
     } else {

@@ -23,7 +23,7 @@ use crate::state::{background::JobFailure, cleanups::Gate, interner::Interner};
 const MAX_CONCURRENT: usize = 512;
 /// The part of that number that one namespace may use.
 const MAX_PER_NAMESPACE: usize = 128;
-/// The time between two examinations while claims are overdue or could not be read.
+/// The time between two examinations while claims are overdue, could not be read, or are awaited after a reset.
 const CLAIMS_POLL: Duration = Duration::from_mins(1);
 
 /// Short, because the examination's result waits for the diagnosis, and may withdraw a proof.
@@ -54,7 +54,9 @@ pub(super) struct Examined {
     pub(super) other_guards: Arc<[Arc<OtherGuard>]>,
     /// The counts for `status.observed`.
     pub(super) observed: Option<api::Observed>,
-    /// The time after which the claims must be read again, if the spec expects them regularly.
+    /// The reset that was applied to them.
+    pub(super) reset: Option<CountsReset>,
+    /// The time after which the claims must be read again, if the spec expects them regularly or a reset awaits one.
     pub(super) check_claims_after: Option<Duration>,
 }
 
@@ -118,8 +120,9 @@ impl Runner {
         {
             report.findings.advise(diagnosis);
         }
-        let check_claims_after =
-            expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
+        let until_overdue = expect_claims_every.map(|expected| check_claims(&mut report, expected, date));
+        let awaits_claim = reset.is_some_and(|reset| !reset.precedes(report.last_claim_at));
+        let check_claims_after = until_overdue.into_iter().chain(awaits_claim.then_some(CLAIMS_POLL)).min();
         let others = std::mem::take(&mut report.others);
         let observed = observed_writes::summarize(&report, reset, date);
         report.observed_writers = Vec::new();
@@ -129,6 +132,7 @@ impl Runner {
             examination: Arc::new(report),
             other_guards: others.into_iter().map(|guard| self.other_guards.intern(guard)).collect(),
             observed,
+            reset,
             check_claims_after,
         }))
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use fencedlock_core::api::{WriteBoundary, WriteBoundaryStatus, kinds::WriteBoundarySpecExt};
 use fencedlock_rules::{
+    counts_reset::CountsReset,
     evidence::BoundaryEvidence,
     finding::{Finding, Reason},
 };
@@ -240,6 +241,10 @@ impl Lifecycle {
             // Only an examination shows when the next claim is due, and this process has started none.
             self.schedule.due = now;
         }
+        if self.schedule.start.reset != CountsReset::of(boundary) {
+            // The counts were reset, or that was undone.
+            self.schedule.due = now;
+        }
         match self.schedule.due - now {
             wait if !wait.is_zero() => Next::Wait(wait),
             _ if is_running => Next::AwaitExamination,
@@ -269,6 +274,7 @@ impl Lifecycle {
                 .filter(|status| !self.evidence.is_keyed || status.keys.is_some())
                 .and_then(fence_epoch),
             counter: status.and_then(|status| status.guard_counter),
+            reset: CountsReset::of(boundary),
         };
     }
 
@@ -400,6 +406,7 @@ mod tests {
             examination: Arc::new(examination),
             other_guards: Arc::default(),
             observed: None,
+            reset: None,
             check_claims_after: None,
         };
         state.examined(boundary, examined, None, now, Timestamp::UNIX_EPOCH);

@@ -48,18 +48,23 @@ pub(super) fn summarize(
 
 /// Chooses between the recorded counts and this process's. New counts are written at once, and a new date
 /// alone once per `refresh`. The later reading wins, so that replicas do not overwrite each other in turns.
-pub(super) fn next(recorded: Option<Observed>, counted: Observed, refresh: Duration) -> Observed {
+///
+/// Dates have whole seconds, and within one the higher count is taken to be the later. A reset lowers the count, so
+/// a reading that is published with its drill wins that tie.
+pub(super) fn next(
+    recorded: Option<Observed>,
+    counted: Observed,
+    refresh: Duration,
+    has_new_drill: bool,
+) -> Observed {
     let Some(recorded) = recorded else { return counted };
     let (Some(Time(before)), Some(Time(after))) = (&recorded.counted_at, &counted.counted_at) else {
         return counted;
     };
     let is_later = (after, counted.would_refuse) > (before, recorded.would_refuse);
     let is_changed = Observed { counted_at: counted.counted_at.clone(), ..recorded.clone() } != counted;
-    if is_later && (is_changed || after.duration_since(*before).unsigned_abs() >= refresh) {
-        counted
-    } else {
-        recorded
-    }
+    let is_due = is_changed || after.duration_since(*before).unsigned_abs() >= refresh;
+    if is_later && is_due || has_new_drill && after >= before { counted } else { recorded }
 }
 
 #[cfg(test)]
@@ -77,8 +82,13 @@ mod tests {
         for (count, second, is_written) in
             [(6, 101, true), (6, 100, true), (0, 101, true), (5, 160, true), (5, 159, false), (4, 99, false)]
         {
-            let next = next(Some(reading(5, 100)), reading(count, second), Duration::from_mins(1));
+            let next = next(Some(reading(5, 100)), reading(count, second), Duration::from_mins(1), false);
             assert_eq!(next == reading(count, second), is_written, "{count} at {second}");
+        }
+        for (second, has_new_drill, is_written) in [(100, false, false), (100, true, true), (99, true, false)]
+        {
+            let next = next(Some(reading(5, 100)), reading(0, second), Duration::from_mins(1), has_new_drill);
+            assert_eq!(next == reading(0, second), is_written, "reset at {second}, {has_new_drill}");
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fencedlock_core::epoch::Epoch;
+use fencedlock_rules::counts_reset::CountsReset;
 use fencedlock_store::{MovedBy, Urgency};
 use k8s_openapi::jiff::Timestamp;
 use tokio::time::Instant;
@@ -36,6 +37,7 @@ pub(super) struct ExaminationStart {
     pub(super) at: Option<Timestamp>,
     pub(super) epoch: Option<Epoch>,
     pub(super) counter: Option<u64>,
+    pub(super) reset: Option<CountsReset>,
 }
 
 impl Schedule {

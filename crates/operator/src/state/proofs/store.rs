@@ -324,10 +324,20 @@ impl Proofs {
     /// The next value of `status.observed`.
     pub(crate) fn observed(&self, boundary: &WriteBoundary) -> Option<api::Observed> {
         let recorded = boundary.status.as_ref().and_then(|status| status.observed.clone());
-        let read = |record: &mut Record| Some(record.state.evidence.last.as_ref()?.observed.clone());
-        let Some(counted) = self.records.with(&key_of(boundary), read).flatten() else { return recorded };
+        let read = |record: &mut Record| {
+            record.state.evidence.last.as_ref().map(|last| (last.observed.clone(), last.reset))
+        };
+        let Some((counted, reset)) = self.records.with(&key_of(boundary), read).flatten() else {
+            return recorded;
+        };
         let counted = counted.filter(|_| boundary.spec.observes())?;
-        Some(observed_writes::next(recorded, counted, refresh_interval(&boundary.spec)))
+        if reset != CountsReset::of(boundary) {
+            // It would undo the reset that another replica has applied.
+            return recorded;
+        }
+        let recorded_drill = boundary.status.as_ref().and_then(|status| status.drill.as_ref());
+        let has_new_drill = self.drill(boundary).as_ref() != recorded_drill;
+        Some(observed_writes::next(recorded, counted, refresh_interval(&boundary.spec), has_new_drill))
     }
 
     /// The last reading of the guard's refused-write counter, unless the status has this one or a later one.

@@ -10,6 +10,7 @@ use fencedlock_core::{
 use fencedlock_memory::Memory;
 use fencedlock_rules::{
     boundary::{BoundaryVerdictInput, evaluate},
+    counts_reset::COUNTS_RESET_ANNOTATION,
     evidence::{Evidence, LockState},
     finding::{Finding, Obstacle, Reason},
 };
@@ -373,4 +374,32 @@ async fn the_latest_knowledge_of_the_fence_counts() {
         ("pass failover=9", "Inconclusive proof fence=9 read void; later"),
     ])
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reset_is_examined_at_once_and_then_each_minute_until_a_worker_has_used_its_claim() {
+    async fn assert_next(scenario: &Scenario, next: &str, count: Option<u64>) {
+        let state = scenario.state().await;
+        assert!(state.ends_with(next), "{state}");
+        let observed = scenario.proofs.observed(&scenario.boundary);
+        assert_eq!(observed.and_then(|observed| observed.would_refuse), count, "{state}");
+    }
+    let mut scenario = Scenario::new();
+    scenario.boundary.spec.mode = serde_json::from_value(json!("Observe")).unwrap();
+    scenario.apply("pass").await;
+    assert_next(&scenario, "; later", Some(7)).await;
+
+    let reset = format!("7@{}", scenario.now());
+    scenario.boundary.metadata.annotations = Some([(COUNTS_RESET_ANNOTATION.into(), reset)].into());
+    assert_next(&scenario, "; Routine", None).await;
+    scenario.apply("pass").await;
+    assert_next(&scenario, "; in 60s", Some(0)).await;
+    scenario.apply("wait=60").await;
+    assert_next(&scenario, "; Routine", Some(0)).await;
+    let found = result("pass", 7).await.unwrap();
+    scenario.examine(Ok(Examination { last_claim_at: Some(scenario.now()), ..found })).await;
+    assert_next(&scenario, "; later", Some(0)).await;
+
+    scenario.boundary.metadata.annotations = None;
+    assert_next(&scenario, "; Routine", None).await;
 }
