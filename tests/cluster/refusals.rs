@@ -73,6 +73,11 @@ async fn a_former_owner_is_history_and_a_write_without_a_claim_is_a_problem_that
     let status = lab.until_problem("WritesWithoutClaim").await;
     assert!(status.starts_with("The data is protected, but an application is locked out"), "{status}");
     assert!(status.contains(&format!("without a claim, by {:?}. If", db.writer)), "{status}");
+    let fixes = lab.fencedlock(&["status", "a", "--fixes"]);
+    assert!(
+        fixes.contains("|| kubectl patch writeboundary") && fixes.contains("mode: \"Observe\""),
+        "{fixes}"
+    );
     assert!(lab.until_event("WritesWithoutClaim", "a").await.contains(&db.writer));
     let series = r#"fencedlock_lock_problem{problem="WritesWithoutClaim","#;
     let has_series = async || serving::get(&operator, "/metrics").await.1.contains(series);

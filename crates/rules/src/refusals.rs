@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 
 use fencedlock_core::{
     api::{
-        Fix, FixExt, Problem, ProblemExt, RefusalCause, RefusalGroup, WriteBoundary, conditions::reason,
-        kinds::WriteBoundarySpecExt,
+        Fix, FixExt, Problem, ProblemExt, RefusalCause, RefusalGroup, SqlTables, WriteBoundary,
+        conditions::reason, kinds::WriteBoundarySpecExt,
     },
     epoch::Epoch,
     util::text::plural,
@@ -21,6 +21,9 @@ const QUIET_PERIOD: SignedDuration = SignedDuration::from_mins(10);
 /// The schema's limits.
 const MAX_GROUPS: usize = 8;
 const MAX_LOGINS: usize = 4;
+/// The caution of the fix for a worker, whose lasting remedy is in its own deployment, and for an unknown login.
+const STOPS_ENFORCING: &str = "Mode Observe ends the outage and records who writes, but former owners can then write \
+                               too. Switch back once every worker sends its claim.";
 
 /// A group of refusals at one of a lock's boundaries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,14 +109,25 @@ pub fn lockout(
         by_logins(group),
         QUIET_PERIOD.as_mins()
     );
-    // A writer's remedy is in its own deployment. In `sharedWith`, it would not be fenced.
-    let is_listed = |login: &String| tables.writers.contains(login) || tables.shared_with.contains(login);
-    let unlisted: Vec<_> = group.logins.iter().filter(|login| !is_listed(login)).collect();
-    let fix = match field.strip_prefix("spec.").filter(|_| is_shared && !unlisted.is_empty()) {
-        Some(store) => Fix::spec(&json!({store: {"sharedWith": unlisted}})).map(Fix::accepting_risk),
-        None => Fix::command(["fencedlock explain FL001".to_owned()]),
-    };
+    let fix = sharing(tables, &group.logins)
+        .or_else(|| Fix::spec(&json!({"mode": "Observe"})).map(|fix| fix.with_caution(STOPS_ENFORCING)));
     Some((Problem::new(reason::WRITES_WITHOUT_CLAIM, message).with_fix(fix), until))
+}
+
+/// The patch that shares the tables with the unlisted logins. It leaves out the writers, which would not be fenced.
+fn sharing(tables: SqlTables<'_>, logins: &[String]) -> Option<Fix> {
+    let is_listed = |login: &String| tables.writers.contains(login) || tables.shared_with.contains(login);
+    let unlisted: Vec<_> = logins.iter().filter(|login| !is_listed(login)).collect();
+    if unlisted.is_empty() {
+        return None;
+    }
+    let fields = match (tables.exclusive, tables.shared) {
+        ([], []) => return None,
+        ([], _) => json!({"sharedWith": unlisted}),
+        (exclusive, _) => json!({"tables": null, "sharedTables": exclusive, "sharedWith": unlisted}),
+    };
+    let store = tables.field.strip_prefix("spec.")?;
+    Fix::spec(&json!({store: fields})).map(Fix::accepting_risk)
 }
 
 #[cfg(test)]
@@ -121,6 +135,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
+    use crate::spec_changes;
 
     fn at(minute: i64) -> Timestamp {
         Timestamp::from_second(minute * 60).unwrap()
@@ -190,19 +205,25 @@ mod tests {
     }
 
     #[test]
-    fn the_fix_never_lets_a_worker_write_without_a_claim() {
-        let fix = |field, login| -> Value {
-            json!(
-                lockout(&boundary("Enforce", field), &[group("NoClaim", None, login, 0)], at(0))
-                    .unwrap()
-                    .0
-                    .fix
-            )
-        };
-        let sharing = json!({"spec": r#"{"postgres":{"sharedWith":["web"]}}"#, "acceptsRisk": true});
-        assert_eq!(fix("sharedTables", "web"), sharing);
-        for (field, login) in [("sharedTables", "worker"), ("tables", "web")] {
-            assert_eq!(fix(field, login), json!({"command": "fencedlock explain FL001"}));
+    fn the_fix_is_a_patch_that_needs_a_decision_and_never_shares_with_a_worker() {
+        let tables = json!([{"schema": "s", "name": "t"}]);
+        let shared = json!({"tables": null, "sharedTables": tables, "sharedWith": ["web"]});
+        for (field, login, expected) in [
+            ("sharedTables", "web", json!({"postgres": {"sharedWith": ["web"]}})),
+            ("tables", "web", json!({"postgres": shared})),
+            ("sharedTables", "worker", json!({"mode": "Observe"})),
+            ("tables", "worker", json!({"mode": "Observe"})),
+        ] {
+            let boundary = boundary("Enforce", field);
+            let fix = lockout(&boundary, &[group("NoClaim", None, login, 0)], at(0)).unwrap().0.fix.unwrap();
+            assert!(fix.accepts_risk && fix.command.is_none(), "{fix:?}");
+            assert_eq!(serde_json::from_str::<Value>(fix.spec.as_ref().unwrap()).unwrap(), expected);
+
+            // The merge patch that `--fixes` prints must remove `tables` too.
+            let before = json!(boundary);
+            let mut after = before.clone();
+            spec_changes::apply(&mut after, &[&fix]);
+            assert_eq!(spec_changes::difference(&before, &after), Some(json!({"spec": expected})));
         }
     }
 }

@@ -69,7 +69,8 @@ pub struct Fix {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8192))]
     pub command: Option<String>,
-    /// Fields to add to the spec of the object that has the problem, as JSON. A list extends the existing one.
+    /// Fields to add to the spec of the object that has the problem, as JSON. A list extends the existing one,
+    /// and null removes a field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8192))]
     pub spec: Option<String>,
