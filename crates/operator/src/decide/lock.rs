@@ -727,7 +727,7 @@ fn rollback(epochs: &grant::GrantDecision, before: &FencedLockStatus) -> Option<
     let was = find(&before.conditions, on_lock::EPOCH_MONOTONIC).is_some_and(|c| c.status == "False");
     let active = epochs.recorded().is_some_and(OwnerRecord::is_active);
     (epochs.rolled_back || (was && !active)).then(|| {
-        let message = "a boundary or the reservation has a higher epoch than status.epoch, so something \
+        let message = "a boundary or the reservation has a higher epoch than the lock, so something \
                        was restored from a backup. Keep writers stopped until every boundary shows the next \
                        grant's epoch as its fence";
         (reason::STATE_ROLLED_BACK, message.to_owned())

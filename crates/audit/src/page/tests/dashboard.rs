@@ -170,3 +170,21 @@ fn a_refusal_names_its_source_and_login() {
     }
     assert!(!page.contains("3 writes refused"), "{page}");
 }
+
+#[test]
+fn a_protected_lock_that_locks_an_application_out_is_a_card_with_its_fix() {
+    let mut objects = samples().swap_remove(8);
+    objects[0]["status"]["problems"] = json!([{"reason": "WritesWithoutClaim", "boundary": "payouts-db",
+        "message": "an application is locked out",
+        "fix": {"spec": r#"{"mode":"Observe"}"#, "acceptsRisk": true, "caution": "Former owners can write."}}]);
+    let page = cluster_page(&objects, "", PageMode::Served);
+    for once in [
+        "1 lock with a problem</h1>",
+        "<article class=\"lock protected\"",
+        "an application is locked out",
+        "Check first: <bdi>Former owners can write.</bdi>",
+        "Print the patches",
+    ] {
+        assert_eq!(page.matches(once).count(), 1, "{once} in {page}");
+    }
+}
