@@ -114,6 +114,7 @@ async fn the_switch_becomes_safe_after_a_reset_without_a_drill() {
     lab.declare_boundary("db", declared).await;
     lab.lease("a").put(Some("x"), Some(0), acquired_at(0)).await;
     lab.until_active("a", 1, "x").await;
+    until_status_shows(&lab, |status| status.contains("0 writes in total")).await;
     assert_eq!(sqlstate(&db.session(&db.writer).await, UPDATE).await, "ok");
     lab.fencedlock(&["reset-counts", "a"]);
     let is_awaited = |status: &str| status.contains("no worker has been seen since the reset");

@@ -36,9 +36,8 @@ pub fn assess(expected: ShortDuration, last_claim: Option<Timestamp>, now: Times
         // The message has no time of its own, because that would change the status at every reading.
         None => Claims::Overdue(format!(
             "no worker has used a valid claim for longer than spec.expectClaimsEvery ({expected}). \
-             Check that the workers run, and that they were \
-             not rolled back to a version that writes without claims. If they only had nothing to write, \
-             raise the value"
+             Check that the workers run, and that they were not rolled back to a version that writes \
+             without claims. If they only had nothing to write, raise the value"
         )),
     }
 }

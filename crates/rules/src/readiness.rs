@@ -152,7 +152,7 @@ fn from_counts(input: &ReadinessInput<'_>, status: &WriteBoundaryStatus) -> Read
     if !refused.is_empty() {
         return Readiness::WouldRefuse(refused.join(". It would also refuse "));
     }
-    let Some(observed @ Observed { counted_at: Some(counted_at), .. }) = &status.observed else {
+    let Some(Observed { counted_at: Some(counted_at), .. }) = &status.observed else {
         return unknown("this guard has not counted the writes that it would refuse: see status.observed");
     };
     let other_writers = if input.boundary.spec.only_checks_transactions() {
