@@ -82,7 +82,7 @@ pub(crate) async fn read(
             Some(account) => Ok(vec![account]),
             None if !is_not_a_pod && !previous.is_empty() => Ok(previous.clone()),
             None => {
-                let rbac = rbac::read(client, &shared.rbac, &[namespace].into()).await?;
+                let rbac = rbac::read(client, &shared.rbac).await?;
                 let (namespace, spec, lease) = (namespace.to_owned(), spec.clone(), owners.lease.clone());
                 let find = move |rbac: &Rbac| possible_owners(rbac, &namespace, &spec, &lease);
                 let accounts = find(&rbac);
@@ -194,7 +194,7 @@ async fn writable_by(
     boundary: (&str, &str),
     accounts: Vec<String>,
 ) -> Result<Vec<Writable>, StoreError> {
-    let rbac = rbac::read_for_accounts(client, &shared.rbac, &split(&accounts)).await?;
+    let rbac = rbac::read(client, &shared.rbac).await?;
     let find = move |rbac: &Rbac| -> Vec<_> {
         rbac.rules_of(&split(&accounts))
             .flat_map(|(namespace, rule)| coverage::rbac::writable(rule, namespace))

@@ -315,7 +315,7 @@ impl Kubernetes {
             has_scale_target: fences.is_recorded && resolved.iter().any(|resolved| resolved.has_scale),
             ..context
         };
-        let rbac = rbac::read(&self.client, &self.shared.rbac, &context.namespaces()).await?;
+        let rbac = rbac::read(&self.client, &self.shared.rbac).await?;
         let (claim, exempt) = (self.spec.claim, self.spec.exempt_subjects.clone());
         let found = bypass::evaluate::find(&rbac, &context, claim, &exempt);
         self.shared.rbac_watch.record(
@@ -323,10 +323,9 @@ impl Kubernetes {
             RbacCheck::Bypasses,
             &rbac,
             move |rbac| {
-                let rbac = rbac.within(&context.namespaces());
-                let (bypasses, _) = bypass::evaluate::find(&rbac, &context, claim, &exempt);
+                let (bypasses, _) = bypass::evaluate::find(rbac, &context, claim, &exempt);
                 let texts: Vec<_> = bypasses.into_iter().map(|bypass| bypass.message).collect();
-                (texts, operator_access(&rbac, &context))
+                (texts, operator_access(rbac, &context))
             },
         );
         Ok(found)

@@ -48,10 +48,9 @@ impl GuardContext {
         self.operators.iter().chain(&self.exempt).map(String::as_str)
     }
 
-    /// The namespaces whose RoleBindings could grant a bypass.
-    pub(crate) fn namespaces(&self) -> BTreeSet<&str> {
-        let accounts = self.accounts().filter_map(|user| Some(parse_service_account(user)?.0));
-        accounts.chain([self.namespace.as_str(), self.pod_namespace.as_str()]).collect()
+    /// The namespaces of those users that are ServiceAccounts.
+    pub(super) fn account_namespaces(&self) -> impl Iterator<Item = &str> {
+        self.accounts().filter_map(|user| Some(parse_service_account(user)?.0))
     }
 }
 
@@ -122,8 +121,7 @@ impl<'a> BypassPermissions<'a> {
             all.add_deletion(format!("change {plural} {name:?}"), change);
         }
         for resource in ["clusterroles", "roles"] {
-            let namespaces = context.accounts().filter_map(|user| Some(parse_service_account(user)?.0));
-            for namespace in namespaces.chain(pod_namespace).map(Some).chain([None]) {
+            for namespace in context.account_namespaces().chain(pod_namespace).map(Some).chain([None]) {
                 let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
                 all.add(
                     "grant itself any permission (escalate, bind)",

@@ -4,7 +4,7 @@
 //! Other authorizers (a webhook, ABAC) cannot be listed and are not seen.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
     fmt,
     sync::Arc,
     time::{Duration, Instant},
@@ -39,10 +39,22 @@ struct ResolvedBinding {
     rules: Arc<Vec<PolicyRule>>,
 }
 
-/// A snapshot of RBAC bindings and their rules.
+/// A subject that has a permission, and the binding that grants it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Grant<'a> {
+    pub(super) subject: &'a Subject,
+    /// The binding's display name.
+    pub(super) source: &'a str,
+    /// The binding's namespace; `None` for a ClusterRoleBinding.
+    pub(super) namespace: Option<&'a str>,
+}
+
+/// A snapshot of a whole cluster's RBAC bindings and their rules.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Rbac {
-    grants: Vec<ResolvedBinding>,
+    cluster_bindings: Vec<ResolvedBinding>,
+    /// The RoleBindings of each namespace.
+    bindings: BTreeMap<String, Vec<ResolvedBinding>>,
     /// The subjects that are bound cluster-wide to `cluster-admin`, or to another role that allows everything.
     /// A subject that includes every client is no administrator.
     pub(crate) admins: BTreeSet<Subject>,
@@ -51,34 +63,45 @@ pub(crate) struct Rbac {
 }
 
 impl Rbac {
-    /// Resolves the bindings of a whole cluster.
+    /// Resolves the bindings. One whose role is missing grants nothing.
     pub(crate) fn from_objects(
         cluster_roles: Vec<ClusterRole>,
         cluster_bindings: Vec<ClusterRoleBinding>,
         roles: Vec<Role>,
         bindings: Vec<RoleBinding>,
     ) -> Self {
-        let mut namespaces = BTreeMap::<String, (Vec<Role>, Vec<RoleBinding>)>::new();
+        let mut rules = BTreeMap::new();
+        for role in cluster_roles {
+            rules.insert((None, role.name_any()), Arc::new(role.rules.unwrap_or_default()));
+        }
         for role in roles {
-            namespaces.entry(role.namespace().unwrap_or_default()).or_default().0.push(role);
+            rules.insert((role.namespace(), role.name_any()), Arc::new(role.rules.unwrap_or_default()));
         }
-        for binding in bindings {
-            namespaces.entry(binding.namespace().unwrap_or_default()).or_default().1.push(binding);
-        }
-        let cluster = cluster_scope(cluster_roles, cluster_bindings);
-        let mut grants = cluster.grants.clone();
-        for (namespace, (roles, bindings)) in namespaces {
-            grants.extend(namespace_scope(&namespace, roles, bindings, Some(&cluster)).grants);
-        }
-        snapshot(grants)
-    }
-
-    /// The part that [`read`] returns for these namespaces.
-    pub(crate) fn within(&self, namespaces: &BTreeSet<&str>) -> Self {
-        let is_included = |grant: &&ResolvedBinding| {
-            grant.namespace.as_deref().is_none_or(|namespace| namespaces.contains(namespace))
+        let resolve = |namespace: Option<String>, name: String, role: RoleRef, listed: Vec<rbac::Subject>| {
+            let role_namespace = if role.kind == "ClusterRole" { None } else { namespace.clone() };
+            let kind = if namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
+            let home = namespace.as_deref().unwrap_or_default();
+            Some(ResolvedBinding {
+                rules: Arc::clone(rules.get(&(role_namespace, role.name))?),
+                source: source(kind, namespace.as_deref(), &name),
+                subjects: listed.iter().map(|subject| Subject::from_rbac(subject, home)).collect(),
+                namespace,
+                name,
+            })
         };
-        snapshot(self.grants.iter().filter(is_included).cloned().collect())
+        let mut resolved = Vec::new();
+        for binding in cluster_bindings {
+            let name = binding.name_any();
+            resolved.extend(resolve(None, name, binding.role_ref, binding.subjects.unwrap_or_default()));
+        }
+        let mut by_namespace = BTreeMap::<String, Vec<ResolvedBinding>>::new();
+        for binding in bindings {
+            let (namespace, name) = (binding.namespace().unwrap_or_default(), binding.name_any());
+            let listed = binding.subjects.unwrap_or_default();
+            let binding = resolve(Some(namespace.clone()), name, binding.role_ref, listed);
+            by_namespace.entry(namespace).or_default().extend(binding);
+        }
+        snapshot(resolved, by_namespace)
     }
 
     /// The rules that are bound to any of the ServiceAccounts, each with the namespace of its binding.
@@ -86,138 +109,68 @@ impl Rbac {
         &'a self,
         accounts: &'a [(&str, &str)],
     ) -> impl Iterator<Item = (Option<&'a str>, &'a PolicyRule)> {
-        let bound = self
-            .grants
-            .iter()
-            .filter(|grant| grant.subjects.iter().any(|subject| includes_any(subject, accounts)));
-        bound.flat_map(|grant| grant.rules.iter().map(|rule| (grant.namespace.as_deref(), rule)))
+        let all = self.cluster_bindings.iter().chain(self.bindings.values().flatten());
+        let bound =
+            all.filter(|binding| binding.subjects.iter().any(|subject| includes_any(subject, accounts)));
+        bound.flat_map(|binding| binding.rules.iter().map(|rule| (binding.namespace.as_deref(), rule)))
     }
 
-    /// The subjects that have a permission, each with the binding that grants it.
+    /// The subjects that have a permission, each with the display name of the binding that grants it.
     pub(crate) fn subjects_with<'a>(
         &'a self,
         access: &'a RbacPermission<'a>,
     ) -> impl Iterator<Item = (&'a Subject, &'a str)> {
-        let is_in_scope = |grant: &&ResolvedBinding| match (&grant.namespace, access.namespace) {
-            (None, _) => true,
-            (Some(given), Some(wanted)) => given == wanted,
-            (Some(_), None) => false,
-        };
-        let allowing = self
-            .grants
-            .iter()
-            .filter(is_in_scope)
-            .filter(|grant| grant.rules.iter().any(|rule| allows(rule, access)));
-        allowing.flat_map(|grant| grant.subjects.iter().map(|subject| (subject, grant.source.as_str())))
+        self.grants_of(*access).map(|grant| (grant.subject, grant.source))
+    }
+
+    /// Each grant of a permission.
+    pub(super) fn grants_of<'a>(&'a self, access: RbacPermission<'a>) -> impl Iterator<Item = Grant<'a>> {
+        let local = access.namespace.and_then(|namespace| self.bindings.get(namespace));
+        let in_scope = self.cluster_bindings.iter().chain(local.into_iter().flatten());
+        let allowing = in_scope.filter(move |binding| binding.rules.iter().any(|rule| allows(rule, &access)));
+        allowing.flat_map(|binding| {
+            let (source, namespace) = (binding.source.as_str(), binding.namespace.as_deref());
+            binding.subjects.iter().map(move |subject| Grant { subject, source, namespace })
+        })
     }
 }
 
-/// The bindings of one scope, and the roles that they may refer to.
-#[derive(Clone, Debug, Default)]
-struct RbacScope {
-    grants: Vec<ResolvedBinding>,
-    roles: BTreeMap<String, Arc<Vec<PolicyRule>>>,
-}
-
-/// Cached listings and their times, by namespace. `None` is the cluster scope.
-type CachedScopes = HashMap<Option<String>, (Instant, Arc<RbacScope>)>;
-
-/// Listings that several boundaries share.
+/// The last listing and its time, which several boundaries share.
 #[derive(Default)]
-pub(crate) struct RbacCache {
-    scopes: Mutex<CachedScopes>,
-    /// The subjects of all RoleBindings, and when they were listed.
-    bound: Mutex<Option<(Instant, BoundSubjects)>>,
-}
+pub(crate) struct RbacCache(Mutex<Option<(Instant, Arc<Rbac>)>>);
 
 impl RbacCache {
-    /// Discards all listings, including those that are in progress.
+    /// Discards the listing, including one that is in progress.
     pub(crate) async fn clear(&self) {
-        *self.bound.lock().await = None;
-        self.scopes.lock().await.clear();
+        *self.0.lock().await = None;
     }
 }
-
-/// Pairs of a namespace and a subject that has a RoleBinding there.
-type BoundSubjects = BTreeSet<(String, Subject)>;
 
 fn includes_any(subject: &Subject, accounts: &[(&str, &str)]) -> bool {
     accounts.iter().any(|(namespace, name)| subject.covers(namespace, name))
 }
 
-/// Lists the RBAC of the cluster and of every namespace in which one of the ServiceAccounts has a
-/// RoleBinding.
-pub(crate) async fn read_for_accounts(
-    client: &Client,
-    cache: &RbacCache,
-    accounts: &[(&str, &str)],
-) -> Result<Rbac, StoreError> {
-    let mut cached = cache.bound.lock().await;
-    if cached.as_ref().is_none_or(|(listed, _)| listed.elapsed() >= CACHE_TTL) {
-        let started = Instant::now();
-        let mut bound = BoundSubjects::new();
-        for binding in list::<RoleBinding>(Api::all(client.clone())).await? {
-            let namespace = binding.namespace().unwrap_or_default();
-            bound.extend(
-                subjects(binding.subjects.as_ref(), &namespace)
-                    .into_iter()
-                    .map(|subject| (namespace.clone(), subject)),
-            );
-        }
-        *cached = Some((started, bound));
-    }
-    let bound =
-        cached.iter().flat_map(|(_, bound)| bound).filter(|(_, subject)| includes_any(subject, accounts));
-    read(client, cache, &bound.map(|(namespace, _)| namespace.as_str()).collect()).await
-}
-
-/// Lists the RBAC objects of the cluster scope and the given namespaces.
+/// Lists the RBAC objects of all namespaces, because an administrator's account can be in any of them.
 ///
 /// # Errors
 /// The operator lacks a permission, or the API server is unreachable.
-pub(crate) async fn read(
-    client: &Client,
-    cache: &RbacCache,
-    namespaces: &BTreeSet<&str>,
-) -> Result<Rbac, StoreError> {
-    let mut scopes = cache.scopes.lock().await;
-    let mut grants = Vec::new();
-    let cluster = load_scope(&mut scopes, client, None, None).await?;
-    grants.extend(cluster.grants.iter().cloned());
-    for namespace in namespaces {
-        let scope = load_scope(&mut scopes, client, Some(namespace), Some(&cluster)).await?;
-        grants.extend(scope.grants.iter().cloned());
-    }
-    scopes.retain(|_, (listed, _)| listed.elapsed() < CACHE_TTL);
-    drop(scopes);
-    Ok(snapshot(grants))
-}
-
-async fn load_scope(
-    scopes: &mut CachedScopes,
-    client: &Client,
-    namespace: Option<&str>,
-    cluster: Option<&RbacScope>,
-) -> Result<Arc<RbacScope>, StoreError> {
-    let key = namespace.map(str::to_owned);
-    if let Some((listed, scope)) = scopes.get(&key)
+pub(crate) async fn read(client: &Client, cache: &RbacCache) -> Result<Arc<Rbac>, StoreError> {
+    let mut cached = cache.0.lock().await;
+    if let Some((listed, rbac)) = cached.as_ref()
         && listed.elapsed() < CACHE_TTL
     {
-        return Ok(Arc::clone(scope));
+        return Ok(Arc::clone(rbac));
     }
+    *cached = None;
     let started = Instant::now();
-    let scope = Arc::new(match namespace {
-        None => cluster_scope(list(Api::all(client.clone())).await?, list(Api::all(client.clone())).await?),
-        Some(namespace) => {
-            let (roles, bindings) = futures::try_join!(
-                list::<Role>(Api::namespaced(client.clone(), namespace)),
-                list::<RoleBinding>(Api::namespaced(client.clone(), namespace))
-            )?;
-            namespace_scope(namespace, roles, bindings, cluster)
-        }
-    });
-    scopes.insert(key, (started, Arc::clone(&scope)));
-    Ok(scope)
+    let rbac = Arc::new(Rbac::from_objects(
+        list(Api::all(client.clone())).await?,
+        list(Api::all(client.clone())).await?,
+        list(Api::all(client.clone())).await?,
+        list(Api::all(client.clone())).await?,
+    ));
+    *cached = Some((started, Arc::clone(&rbac)));
+    Ok(rbac)
 }
 
 /// The RBAC kinds that the audit lists.
@@ -241,64 +194,20 @@ async fn list<K: RbacKind>(api: Api<K>) -> Result<Vec<K>, StoreError> {
     })
 }
 
-fn subjects(listed: Option<&Vec<rbac::Subject>>, binding: &str) -> Vec<Subject> {
-    listed.into_iter().flatten().map(|subject| Subject::from_rbac(subject, binding)).collect()
-}
-
 /// The display name of a binding.
 pub(crate) fn source(kind: &str, namespace: Option<&str>, name: &str) -> String {
     namespace
         .map_or_else(|| format!("{kind} {name:?}"), |namespace| format!("{kind} {name:?} in {namespace}"))
 }
 
-fn cluster_scope(roles: Vec<ClusterRole>, bindings: Vec<ClusterRoleBinding>) -> RbacScope {
-    let roles: BTreeMap<_, _> =
-        roles.into_iter().map(|role| (role.name_any(), Arc::new(role.rules.unwrap_or_default()))).collect();
-    let grant = |binding: ClusterRoleBinding| {
-        let given = roles.get(&binding.role_ref.name)?;
-        let source = source("ClusterRoleBinding", None, &binding.name_any());
-        Some(ResolvedBinding {
-            namespace: None,
-            name: binding.name_any(),
-            source,
-            subjects: subjects(binding.subjects.as_ref(), ""),
-            rules: Arc::clone(given),
-        })
-    };
-    RbacScope { grants: bindings.into_iter().filter_map(grant).collect(), roles }
-}
-
-fn namespace_scope(
-    namespace: &str,
-    roles: Vec<Role>,
-    bindings: Vec<RoleBinding>,
-    cluster: Option<&RbacScope>,
-) -> RbacScope {
-    let roles: BTreeMap<_, _> =
-        roles.into_iter().map(|role| (role.name_any(), Arc::new(role.rules.unwrap_or_default()))).collect();
-    let given = |role: &RoleRef| match role.kind.as_str() {
-        "ClusterRole" => cluster?.roles.get(&role.name).cloned(),
-        _ => roles.get(&role.name).cloned(),
-    };
-    let grant = |binding: RoleBinding| {
-        let source = source("RoleBinding", Some(namespace), &binding.name_any());
-        let subjects = subjects(binding.subjects.as_ref(), namespace);
-        Some(ResolvedBinding {
-            namespace: Some(namespace.to_owned()),
-            name: binding.name_any(),
-            source,
-            subjects,
-            rules: given(&binding.role_ref)?,
-        })
-    };
-    RbacScope { grants: bindings.into_iter().filter_map(grant).collect(), roles }
-}
-
-fn snapshot(grants: Vec<ResolvedBinding>) -> Rbac {
+fn snapshot(
+    cluster_bindings: Vec<ResolvedBinding>,
+    bindings: BTreeMap<String, Vec<ResolvedBinding>>,
+) -> Rbac {
     let bound = |predicate: &dyn Fn(&ResolvedBinding) -> bool| -> BTreeSet<Subject> {
-        grants
+        cluster_bindings
             .iter()
-            .filter(|grant| grant.namespace.is_none() && predicate(grant))
+            .filter(|grant| predicate(grant))
             .flat_map(|grant| grant.subjects.clone())
             .collect()
     };
@@ -310,7 +219,7 @@ fn snapshot(grants: Vec<ResolvedBinding>) -> Rbac {
     // Only the kube-system accounts of such a binding are built-in controllers.
     let is_built_in = |subject: &Subject| matches!(subject.accounts(), Some((Some("kube-system"), Some(_))));
     let built_in_controllers = controllers.into_iter().filter(is_built_in).collect();
-    Rbac { grants, admins, built_in_controllers }
+    Rbac { cluster_bindings, bindings, admins, built_in_controllers }
 }
 
 /// Builds a snapshot from test manifests.
