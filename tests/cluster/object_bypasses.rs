@@ -308,6 +308,31 @@ async fn every_bypass_permission_is_reported() {
     assert_eq!(bypass_messages(&objects.examined(spec).await), Vec::<&str>::new());
 }
 
+/// The administrator's namespace is neither the targets' nor the operator's.
+#[tokio::test]
+async fn running_pods_as_an_administrator_is_a_bypass() {
+    let plane = start_guarded_plane("administrator").for_this_test();
+    let objects = ObjectFixture::on(plane).await;
+    let kubectl = |command: &str| plane.kubectl(&Vec::from_iter(command.split(' ')), "");
+    let worker = format!("--serviceaccount={}:worker", objects.lab.namespace);
+    kubectl("create namespace ci");
+    kubectl("create role pods --verb=create --resource=pods -n ci");
+    kubectl("create clusterrolebinding deployer --clusterrole=cluster-admin --serviceaccount=ci:deployer");
+    let _operator = objects.start_operator();
+    objects.declare(spec("PodIdentity")).await;
+    objects.lab.lease("a").put(Some("worker-a"), Some(0), acquired_at(0)).await;
+    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+
+    kubectl(&format!("create rolebinding pods --role=pods {worker} -n ci"));
+    let status = objects.until_verdict(BoundaryVerdict::Violated, "BypassFound").await;
+    let bypass_free = status.conditions.iter().find(|c| c.type_ == on_boundary::BYPASS_FREE).unwrap();
+    let expected = "run pods as a trusted account (pods in ci)";
+    assert!(bypass_free.message.contains(expected), "{}", bypass_free.message);
+
+    kubectl("delete rolebinding pods -n ci");
+    objects.until_verdict(BoundaryVerdict::RiskAccepted, "RiskAccepted").await;
+}
+
 /// A bypass is a violation for the owners' account, leaves the boundary unproven for another subject, and is
 /// no finding for an exempt one.
 #[tokio::test]

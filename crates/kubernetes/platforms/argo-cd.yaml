@@ -5,3 +5,5 @@
 - binding: argocd-applicationset-controller
   accounts: [argocd/argocd-applicationset-controller]
   rules: ["create,update,patch,delete configmaps", "get,list,watch secrets", "create,update,patch,delete leases coordination.k8s.io"]
+# manifests/base/redis/argocd-redis-role.yaml
+- {binding: argocd-redis, namespace: argocd, accounts: [argocd/argocd-redis], rules: [create secrets]}

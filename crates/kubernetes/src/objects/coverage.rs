@@ -139,7 +139,7 @@ fn possible_owners(
             _ if rbac.admins.contains(subject)
                 || rbac.built_in_controllers.contains(subject)
                 || is_exempt(subject) => {}
-            None if platform::is_component(subject) => {}
+            None if platform::is_component(subject, &rbac.admins) => {}
             Some((Some(namespace), Some(name))) => accounts.push(format!("{namespace}/{name}")),
             // RBAC does not record the groups of a user, or the members of a group.
             _ => {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencedlock_core::{
-    api::{ClaimKind, Fix, FixExt, REASON_TO_WRITE, SubjectExemption, subject::Subject},
+    api::{ClaimKind, Fix, FixExt, LimitName, REASON_TO_WRITE, SubjectExemption, subject::Subject},
     util::text::examples,
 };
 use fencedlock_rules::{
@@ -15,7 +15,7 @@ use serde_json::json;
 use super::{
     permissions::{BypassPermissions, GuardContext},
     platform,
-    rbac::Rbac,
+    rbac::{Grant, Rbac},
 };
 
 /// The bytes that a subject's bypasses may take in its message, and the subjects of a note.
@@ -28,10 +28,10 @@ pub(crate) fn find(
     claim: ClaimKind,
     exempt: &[SubjectExemption],
 ) -> (Vec<Finding>, Vec<String>) {
-    let mut permissions = BypassPermissions::for_policies(context, claim, &rbac.admins);
+    let mut permissions = BypassPermissions::for_policies(context, claim);
     permissions.add_indirect_writes(context);
     let audit = BypassAudit { rbac, context, claim, exempt, type_field: "kubernetes" };
-    audit.evaluate(&permissions, |_| true)
+    audit.evaluate(permissions, |_| true)
 }
 
 /// The input of one boundary's audit.
@@ -47,35 +47,57 @@ pub(crate) struct BypassAudit<'a> {
 /// The bypasses that are available to one subject.
 #[derive(Default)]
 struct SubjectBypasses {
+    /// Those to report.
     descriptions: Vec<String>,
     /// Whether a former owner can use one of them.
     by_writer: bool,
+    /// Whether it has an expected bypass, so that acting as it is a bypass too.
+    is_privileged: bool,
+    /// Whether its expected bypasses go unreported, because nothing suggests that a worker runs as it.
+    is_trusted: bool,
 }
 
-impl BypassAudit<'_> {
-    /// Returns the bypasses and informational notes. `applies_to_owner` selects the permissions that are also
-    /// a bypass for the owners' own account.
+impl SubjectBypasses {
+    fn add(&mut self, description: String) {
+        if !self.descriptions.contains(&description) {
+            self.descriptions.push(description);
+        }
+    }
+}
+
+type Holders<'a> = BTreeMap<&'a Subject, SubjectBypasses>;
+
+impl<'a> BypassAudit<'a> {
+    /// Returns the bypasses, followed by at most one limit, and informational notes. `applies_to_owner` selects
+    /// the permissions that are also a bypass for the owners' own account.
     pub(crate) fn evaluate(
         &self,
-        permissions: &BypassPermissions<'_>,
+        permissions: BypassPermissions<'a>,
         applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
     ) -> (Vec<Finding>, Vec<String>) {
         let Self { rbac, context, claim, exempt, type_field } = *self;
-        let permissions = self.with_components(permissions);
+        let mut holders = self.holders(permissions, applies_to_owner);
+        let mut unfenced = SubjectBypasses::default();
+        for (worker, description) in self.access_of_workers(&holders) {
+            // Only a ServiceAccount boundary has a limit for the other identities of its workers.
+            let target =
+                if context.has_one_account { &mut unfenced } else { holders.entry(worker).or_default() };
+            target.add(description);
+        }
         let mut bypasses = Vec::new();
         let mut exempted = Vec::new();
         let mut cluster_wide = Vec::new();
         let mut components = Vec::new();
-        for (subject, SubjectBypasses { descriptions, by_writer }) in
-            self.by_subject(&permissions, applies_to_owner)
-        {
+        for (subject, SubjectBypasses { descriptions, by_writer, is_trusted, .. }) in holders {
+            if descriptions.is_empty() && !is_trusted {
+                continue;
+            }
             if exempt.iter().any(|exemption| is_named(exemption, subject)) {
                 exempted.push(subject.to_string());
                 continue;
             }
-            // Even a trusted subject is a bypass if an owner can run as it.
             let is_admin = rbac.admins.contains(subject);
-            if !by_writer && self.is_trusted(subject) {
+            if descriptions.is_empty() {
                 components.extend((!is_admin && !self.is_built_in(subject)).then_some(subject));
                 continue;
             }
@@ -91,7 +113,7 @@ impl BypassAudit<'_> {
                 (true, false) => "",
             };
             // Without the permissions of its administrators and components, a cluster breaks.
-            let advice = match (is_admin || platform::is_component(subject), by_writer) {
+            let advice = match (is_admin || platform::is_component(subject, &rbac.admins), by_writer) {
                 (true, true) => "give the owners another account, or",
                 (true, false) => "if no worker runs as it,",
                 (false, _) => "revoke that if you granted it, or",
@@ -103,7 +125,8 @@ impl BypassAudit<'_> {
                 examples(&descriptions, descriptions.len(), MAX_LISTED)
             );
             // Revoking the permission could stop its holder, and exempting the owners would defeat the guard.
-            let fix = exemption(subject, may_be_worker.then_some(type_field)).filter(|_| !by_writer);
+            let fix = exemption(subject, may_be_worker.then_some(type_field))
+                .filter(|_| !by_writer && !self.is_owners_account(subject));
             bypasses.push(
                 Finding::bypass(by_writer, text)
                     .about(FindingSubject::Account(subject.to_string()))
@@ -112,23 +135,91 @@ impl BypassAudit<'_> {
         }
         // List the bypasses available to owners first.
         bypasses.sort_by_key(|bypass| !bypass.is_writer_bypass());
+        bypasses.extend(other_identities(&unfenced.descriptions));
         (bypasses, notes(rbac, &components, &exempted, &cluster_wide))
     }
 
-    /// Adds the permissions to act as a component that holds one of `permissions`.
-    fn with_components<'p>(&'p self, permissions: &'p BypassPermissions<'p>) -> BypassPermissions<'p> {
-        let holders = permissions.0.iter().flat_map(|(_, permission)| self.rbac.subjects_with(permission));
-        let holders: BTreeSet<&Subject> = holders.map(|(subject, _)| subject).collect();
-        let mut all = BypassPermissions(permissions.0.clone());
-        for holder in holders {
-            if platform::is_component(holder)
-                && !self.rbac.admins.contains(holder)
-                && !self.is_built_in(holder)
-            {
-                all.add_trusted(holder, "a privileged component");
+    /// Resolves the permissions to their holders. Acting as a privileged holder is a further such permission, so
+    /// a chain of trusted subjects hides nobody.
+    fn holders(
+        &self,
+        mut pending: BypassPermissions<'a>,
+        applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
+    ) -> Holders<'a> {
+        let Self { rbac, context, .. } = *self;
+        let mut holders = Holders::new();
+        let mut checked_namespaces: BTreeSet<&str> = context.account_namespaces().collect();
+        while !pending.0.is_empty() {
+            for (description, permission) in std::mem::take(&mut pending.0) {
+                for grant in rbac.grants_of(permission) {
+                    let Grant { subject, source, .. } = grant;
+                    let holder = holders.entry(subject).or_default();
+                    let is_expected = self.is_expected(grant);
+                    if is_expected && !holder.is_privileged {
+                        holder.is_privileged = true;
+                        holder.is_trusted = !self.is_suspected(subject);
+                        let is_admin = rbac.admins.contains(subject);
+                        let actor = if is_admin { "an administrator" } else { "a privileged component" };
+                        pending.add_trusted(subject, actor);
+                        if let Some((Some(namespace), _)) = subject.accounts()
+                            && checked_namespaces.insert(namespace)
+                        {
+                            pending.add_trusted_namespace(namespace);
+                        }
+                    }
+                    // Even a trusted subject is a bypass if an owner can run as it.
+                    let by_writer = self.includes_owner(subject) && applies_to_owner(&permission);
+                    // A group that includes the owners' account has other members, so it always counts.
+                    let is_harmless = (is_expected && holder.is_trusted) || self.is_owners_account(subject);
+                    if by_writer || !is_harmless {
+                        holder.by_writer |= by_writer;
+                        holder.add(format!("{description} ({source})"));
+                    }
+                }
             }
         }
-        all
+        holders
+    }
+
+    /// The ways for a worker to get a trusted account's token that are not sure to work: a Secret may not store
+    /// one, and a fenced account can start a pod only while it owns the lock. Most controllers have such
+    /// permissions, so the accounts that every cluster has are left out, like those that the user exempted.
+    fn access_of_workers(&self, holders: &Holders<'a>) -> Vec<(&'a Subject, String)> {
+        let Self { rbac, context, exempt, .. } = *self;
+        let mut namespaces: BTreeSet<&'a str> = BTreeSet::new();
+        for (&subject, holder) in holders {
+            let mut exemptions = exempt.iter().chain(&context.cluster_exemptions);
+            let is_exempt = exemptions.any(|exemption| is_named(exemption, subject));
+            if holder.is_trusted && !is_exempt && !self.is_built_in(subject) {
+                namespaces.extend(subject.accounts().and_then(|(namespace, _)| namespace));
+            }
+        }
+        let mut permissions = BypassPermissions(Vec::new());
+        for namespace in namespaces {
+            permissions.add_trusted_namespace(namespace);
+            permissions.add_token_secrets(namespace);
+        }
+        let is_worker = |subject: &Subject| {
+            self.includes_owner(subject)
+                || (!context.has_one_account
+                    && is_in_pod_namespace(context, subject)
+                    && !self.is_built_in(subject))
+        };
+        let mut access = Vec::new();
+        for (description, permission) in permissions.0 {
+            let grants = rbac.grants_of(permission).filter(|grant| is_worker(grant.subject));
+            access.extend(grants.map(|grant| (grant.subject, format!("{description} ({})", grant.source))));
+        }
+        access
+    }
+
+    /// Whether the cluster needs this grant. What a tenant's RoleBinding gives to a component is not expected.
+    fn is_expected(&self, grant: Grant<'_>) -> bool {
+        let admins = &self.rbac.admins;
+        admins.contains(grant.subject)
+            || self.is_built_in(grant.subject)
+            || (platform::is_component(grant.subject, admins)
+                && grant.namespace.is_none_or(|namespace| platform::owns_namespace(namespace, admins)))
     }
 
     /// Whether a subject is one of Kubernetes' own controllers, or an operator.
@@ -137,45 +228,40 @@ impl BypassAudit<'_> {
             || matches!(subject, Subject::User(name) if self.context.operators.contains(name))
     }
 
-    /// Whether a subject is expected to be privileged, and nothing suggests that a worker runs as it.
-    fn is_trusted(&self, subject: &Subject) -> bool {
+    /// Whether something suggests that a worker runs as a privileged subject.
+    fn is_suspected(&self, subject: &Subject) -> bool {
         let Self { rbac, context, claim, .. } = *self;
-        let is_admin = rbac.admins.contains(subject);
-        let is_suspected = match (subject.accounts(), context.owner.as_deref()) {
-            (None, _) => false,
-            (_, Some(owner)) if context.has_one_account => subject.covers(&context.pod_namespace, owner),
+        if subject.accounts().is_none() || self.is_built_in(subject) {
+            false
+        } else if context.has_one_account {
+            self.includes_owner(subject)
+        } else if rbac.admins.contains(subject) {
             // An administrator may write every target, so that permission says nothing about it.
-            _ if is_admin => is_in_pod_namespace(context, subject),
-            _ => may_be_worker(rbac, context, claim, subject),
-        };
-        self.is_built_in(subject) || (!is_suspected && (is_admin || platform::is_component(subject)))
+            is_in_pod_namespace(context, subject)
+        } else {
+            may_be_worker(rbac, context, claim, subject)
+        }
     }
 
-    fn by_subject<'p>(
-        &'p self,
-        permissions: &'p BypassPermissions<'p>,
-        applies_to_owner: impl Fn(&RbacPermission<'_>) -> bool,
-    ) -> BTreeMap<&'p Subject, SubjectBypasses> {
+    /// Whether a subject is the owners' account, or a group that includes it.
+    fn includes_owner(&self, subject: &Subject) -> bool {
         let GuardContext { owner, pod_namespace, .. } = self.context;
-        let mut findings = BTreeMap::<_, SubjectBypasses>::new();
-        for (description, permission) in &permissions.0 {
-            for (subject, source) in self.rbac.subjects_with(permission) {
-                let is_owner = owner.as_ref().is_some_and(|name| subject.covers(pod_namespace, name));
-                let by_writer = is_owner && applies_to_owner(permission);
-                // A group that includes the owners' account has other members, so it always counts.
-                if is_owner && !by_writer && matches!(subject, Subject::User(_)) {
-                    continue;
-                }
-                let finding = findings.entry(subject).or_default();
-                finding.by_writer |= by_writer;
-                let text = format!("{description} ({source})");
-                if !finding.descriptions.contains(&text) {
-                    finding.descriptions.push(text);
-                }
-            }
-        }
-        findings
+        owner.as_ref().is_some_and(|name| subject.covers(pod_namespace, name))
     }
+
+    fn is_owners_account(&self, subject: &Subject) -> bool {
+        matches!(subject, Subject::User(_)) && self.includes_owner(subject)
+    }
+}
+
+/// The limit of a fenced ServiceAccount that has these ways to a trusted account's token, if it has any.
+fn other_identities(descriptions: &[String]) -> Option<Finding> {
+    let message = format!(
+        "the ServiceAccount may {}, and writes under another identity are not fenced: accept the limit, or use \
+         an account without that permission",
+        examples(descriptions, descriptions.len(), MAX_LISTED)
+    );
+    (!descriptions.is_empty()).then(|| Finding::limit(LimitName::OtherIdentitiesNotFenced, message))
 }
 
 /// Exempts a subject in a field of the boundary's spec, or else in the chart, which applies to every lock.

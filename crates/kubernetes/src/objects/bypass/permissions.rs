@@ -1,8 +1,6 @@
 //! Lists the permissions that bypass a guard: changing the policies, acting as the operator or an owner, or
 //! deleting objects indirectly. No I/O.
 
-use std::collections::BTreeSet;
-
 use fencedlock_core::api::{
     ClaimKind, SubjectExemption,
     subject::{Subject, parse_service_account},
@@ -109,25 +107,15 @@ pub(crate) struct BypassPermissions<'a>(pub(super) Vec<(String, RbacPermission<'
 
 impl<'a> BypassPermissions<'a> {
     /// The permissions that bypass any guard that consists of admission policies.
-    pub(crate) fn for_policies(
-        context: &'a GuardContext,
-        claim: ClaimKind,
-        admins: &'a BTreeSet<Subject>,
-    ) -> Self {
+    pub(crate) fn for_policies(context: &'a GuardContext, claim: ClaimKind) -> Self {
         let pod_namespace = (claim == ClaimKind::PodIdentity).then_some(context.pod_namespace.as_str());
         let mut all = Self(Vec::new());
         for (plural, name) in &context.policies {
             let change = RbacPermission::new(CHANGE, ADMISSION_GROUP, plural).named(name);
             all.add_deletion(format!("change {plural} {name:?}"), change);
         }
-        for resource in ["clusterroles", "roles"] {
-            for namespace in context.account_namespaces().chain(pod_namespace).map(Some).chain([None]) {
-                let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
-                all.add(
-                    "grant itself any permission (escalate, bind)",
-                    RbacPermission { namespace, ..escalate },
-                );
-            }
+        for namespace in context.account_namespaces().chain(pod_namespace).map(Some).chain([None]) {
+            all.add_escalation(namespace);
         }
         all.add_cluster_identities();
         // Kubelets are covered by the permissions to act as a node.
@@ -139,9 +127,6 @@ impl<'a> BypassPermissions<'a> {
         all.add("run commands in any pod through its kubelet (nodes/proxy)", proxy);
         if let Some(namespace) = pod_namespace {
             all.add_owner_identity(namespace);
-        }
-        for admin in admins {
-            all.add_trusted(admin, "an administrator");
         }
         all
     }
@@ -181,8 +166,17 @@ impl<'a> BypassPermissions<'a> {
         }
     }
 
-    /// Adds the permissions to act as a subject that is trusted, and so is no finding itself. Messages call it
-    /// `actor`.
+    fn add_escalation(&mut self, namespace: Option<&'a str>) {
+        for resource in ["clusterroles", "roles"] {
+            let escalate = RbacPermission::new(&["escalate", "bind"], RBAC_GROUP, resource);
+            self.add(
+                "grant itself any permission (escalate, bind)",
+                RbacPermission { namespace, ..escalate },
+            );
+        }
+    }
+
+    /// Adds the permissions to impersonate a trusted subject, or to request its tokens. Messages call it `actor`.
     pub(super) fn add_trusted(&mut self, subject: &'a Subject, actor: &str) {
         let (resource, name) = match subject {
             Subject::User(name) => ("users", name.as_str()),
@@ -190,14 +184,31 @@ impl<'a> BypassPermissions<'a> {
         };
         let impersonate = |group, resource| RbacPermission::new(&["impersonate"], group, resource);
         let mut permissions = Vec::from(IMPERSONATION.map(|group| impersonate(group, resource).named(name)));
-        if let Some((Some(namespace), Some(name))) = subject.accounts() {
+        // The group of a namespace's ServiceAccounts has no name here, because any of them will do.
+        if let Some((Some(namespace), name)) = subject.accounts() {
             let account = IMPERSONATION.map(|group| impersonate(group, "serviceaccounts"));
             let account = account.into_iter().chain([REQUEST_TOKEN]);
-            permissions.extend(account.map(|permission| permission.within(namespace).named(name)));
+            permissions
+                .extend(account.map(|permission| RbacPermission { name, ..permission.within(namespace) }));
         }
         for permission in permissions {
             self.add(format!("act as {actor}"), permission);
         }
+    }
+
+    /// Adds the permissions in a namespace that lead to the token of any ServiceAccount there.
+    pub(super) fn add_trusted_namespace(&mut self, namespace: &'a str) {
+        self.add_workloads("a trusted account", namespace);
+        self.add_escalation(Some(namespace));
+    }
+
+    /// Adds the permission that leads to a ServiceAccount's token only if a Secret stores one.
+    pub(super) fn add_token_secrets(&mut self, namespace: &'a str) {
+        let read = RbacPermission::new(&["get", "list", "watch"], "", "secrets").within(namespace);
+        self.add(
+            format!("read a trusted account's token, if it is in a Secret (secrets in {namespace})"),
+            read,
+        );
     }
 
     /// Adds the permissions to act as `user`, which messages call `actor`.
@@ -212,6 +223,11 @@ impl<'a> BypassPermissions<'a> {
             self.add(format!("impersonate {actor}"), impersonate.within(namespace).named(name));
         }
         self.add(format!("request tokens for {actor}"), REQUEST_TOKEN.within(namespace).named(name));
+        self.add_workloads(actor, namespace);
+    }
+
+    /// Adds the permissions to start or enter a pod of `actor`, or to have its token put into a Secret.
+    fn add_workloads(&mut self, actor: &str, namespace: &'a str) {
         self.add_pod_access(&format!("the pods of {actor}"), namespace);
         for (group, plural) in WORKLOADS {
             let action = if plural == "secrets" { "create a token Secret for" } else { "run pods as" };

@@ -3,6 +3,8 @@
 //! They need permissions that could bypass a guard, and revoking these would break the cluster. The files in
 //! `crates/kubernetes/platforms` show where each entry comes from.
 
+use std::collections::BTreeSet;
+
 use fencedlock_core::api::subject::Subject;
 
 /// In these lists, a final `*` matches any rest of the name. Kubernetes reserves the prefix `system:`.
@@ -17,17 +19,41 @@ const USERS: [&str; 9] = [
     "kubelet-bootstrap",
     "kubelet-nodepool-bootstrap",
 ];
-const GROUPS: [&str; 2] = ["system:*", "eks:*"];
-/// ServiceAccounts, as namespace and name.
-const ACCOUNTS: [(&str, &str); 8] = [
-    ("kube-system", "*"),
-    ("openshift-*", "*"),
-    ("local-path-storage", "local-path-provisioner-service-account"),
-    ("argocd", "argocd-server"),
-    ("flux-system", "source-controller"),
-    ("flux-system", "notification-controller"),
-    ("flux-system", "image-reflector-controller"),
-    ("flux-system", "image-automation-controller"),
+const GROUPS: &str = "system:*";
+
+/// The ServiceAccounts of a platform or tool.
+struct Installation {
+    /// The administrator that it installs. A tenant can choose the name of a namespace, but cannot appoint an
+    /// administrator, so the other names count only in a cluster that has this one. `None` for every cluster.
+    admin: Option<&'static str>,
+    namespaces: &'static str,
+    accounts: &'static [&'static str],
+}
+
+const INSTALLATIONS: [Installation; 5] = [
+    Installation { admin: None, namespaces: "kube-system", accounts: &["*"] },
+    // OpenShift refuses a request for a project with this prefix.
+    Installation { admin: Some("system:cluster-admins"), namespaces: "openshift-*", accounts: &["*"] },
+    Installation {
+        admin: Some("kubeadm:cluster-admins"),
+        namespaces: "local-path-storage",
+        accounts: &["local-path-provisioner-service-account"],
+    },
+    Installation {
+        admin: Some("system:serviceaccount:argocd:argocd-application-controller"),
+        namespaces: "argocd",
+        accounts: &["argocd-*"],
+    },
+    Installation {
+        admin: Some("system:serviceaccount:flux-system:kustomize-controller"),
+        namespaces: "flux-system",
+        accounts: &[
+            "source-controller",
+            "notification-controller",
+            "image-reflector-controller",
+            "image-automation-controller",
+        ],
+    },
 ];
 /// The groups of all users who have logged in, and of all who have not.
 const PUBLIC_GROUPS: [&str; 3] =
@@ -41,18 +67,29 @@ pub(crate) fn is_public(subject: &Subject) -> bool {
     }
 }
 
-/// Whether a subject is a component of the cluster or of its GitOps tool.
-pub(crate) fn is_component(subject: &Subject) -> bool {
+/// Whether a subject is a component of the cluster or of its GitOps tool. `admins` are the cluster's
+/// administrators.
+pub(crate) fn is_component(subject: &Subject, admins: &BTreeSet<Subject>) -> bool {
     match (subject, subject.accounts()) {
-        (_, Some((Some(namespace), Some(name)))) => {
-            ACCOUNTS.iter().any(|(namespaces, names)| matches(namespaces, namespace) && matches(names, name))
-        }
+        (_, Some((Some(namespace), Some(name)))) => installation_in(namespace, admins)
+            .is_some_and(|installation| installation.accounts.iter().any(|account| matches(account, name))),
         (_, Some(_)) => false,
         (Subject::User(name), None) => !is_public(subject) && USERS.iter().any(|user| matches(user, name)),
-        (Subject::Group(name), None) => {
-            !is_public(subject) && GROUPS.iter().any(|group| matches(group, name))
-        }
+        (Subject::Group(name), None) => !is_public(subject) && matches(GROUPS, name),
     }
+}
+
+/// Whether a namespace belongs to the cluster or to its GitOps tool, so that its RoleBindings are no tenant's.
+pub(super) fn owns_namespace(namespace: &str, admins: &BTreeSet<Subject>) -> bool {
+    installation_in(namespace, admins).is_some()
+}
+
+fn installation_in(namespace: &str, admins: &BTreeSet<Subject>) -> Option<Installation> {
+    let is_admin =
+        |name: &str| admins.iter().any(|(Subject::User(admin) | Subject::Group(admin))| admin == name);
+    INSTALLATIONS.into_iter().find(|installation| {
+        matches(installation.namespaces, namespace) && installation.admin.is_none_or(is_admin)
+    })
 }
 
 fn matches(pattern: &str, name: &str) -> bool {

@@ -32,7 +32,7 @@ pub(super) fn guard_context(account: &Enrolment, cluster_exemptions: Vec<Subject
     }
 }
 
-/// Returns the guard's bypasses and informational notes.
+/// Returns the guard's bypasses, the limit of an account that can act as a trusted one, and informational notes.
 pub(super) fn bypasses(
     rbac: &Rbac,
     context: &GuardContext,
@@ -41,7 +41,7 @@ pub(super) fn bypasses(
 ) -> (Vec<Finding>, Vec<String>) {
     let role = account.role_name();
     let namespace = account.operator_namespace.as_str();
-    let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity, &rbac.admins);
+    let mut permissions = BypassPermissions::for_policies(context, ClaimKind::PodIdentity);
     for resource in ["roles", "rolebindings"] {
         let change = RbacPermission::new(CHANGE, RBAC_GROUP, resource).within(namespace).named(&role);
         permissions.add_deletion(format!("change the fence ({resource} in {namespace})"), change);
@@ -58,7 +58,7 @@ pub(super) fn bypasses(
         exempt: &spec.exempt_subjects,
         type_field: "serviceAccount",
     };
-    let (bypasses, notes) = audit.evaluate(&permissions, |permission| is_unfenced(permission, spec));
+    let (bypasses, notes) = audit.evaluate(permissions, |permission| is_unfenced(permission, spec));
     (foreign_bindings(rbac, account).into_iter().chain(bypasses).collect(), notes)
 }
 

@@ -19,9 +19,12 @@ pub(in crate::service_account) async fn audit(
     let context = evaluate::guard_context(account, cluster_exemptions::read(client).await?);
     let listed = rbac::read(client, &kubernetes.rbac).await?;
     let (bypasses, notes) = evaluate::bypasses(&listed, &context, account, spec);
-    findings.extend(bypasses);
+    let limits = evaluate::limits(&listed, account);
+    // Both can contain `OtherIdentitiesNotFenced`, which a status lists once.
+    findings
+        .extend(bypasses.into_iter().filter(|found| limits.iter().all(|limit| limit.reason != found.reason)));
     findings.add_notes(notes);
-    findings.extend(evaluate::limits(&listed, account));
+    findings.extend(limits);
 
     let boundary = (guard.boundary.namespace.as_str(), guard.boundary.name.as_str());
     let (enrolment, spec) = (account.clone(), spec.clone());

@@ -1,6 +1,6 @@
 //! Audits both kinds of boundary on the default RBAC of real platforms, from `crates/kubernetes/platforms`.
 
-use fencedlock_core::api::{ClaimKind, subject::Subject};
+use fencedlock_core::api::{ClaimKind, LimitName, subject::Subject};
 use fencedlock_rules::finding::Finding;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -24,6 +24,7 @@ const MASTERS: &str = r#"[{binding: cluster-admin, groups: ["system:masters"], r
 struct Binding {
     #[serde(rename = "binding")]
     name: String,
+    namespace: Option<String>,
     users: Vec<String>,
     groups: Vec<String>,
     accounts: Vec<String>,
@@ -43,6 +44,16 @@ impl Binding {
         binding
     }
 
+    /// The same as a RoleBinding, with a role of its own.
+    fn local(namespace: &str, subject: &str, rule: &str) -> Self {
+        let name = format!("{namespace}-{subject}-{rule}");
+        Self { name, namespace: Some(namespace.into()), ..Self::extra(subject, rule) }
+    }
+
+    fn admin(subject: &str) -> Self {
+        Self { role: Some("cluster-admin".into()), ..Self::extra(subject, "") }
+    }
+
     fn manifests(&self) -> [Value; 2] {
         let users = self.users.iter().map(|name| json!({"kind": "User", "name": name}));
         let groups = self.groups.iter().map(|name| json!({"kind": "Group", "name": name}));
@@ -60,9 +71,10 @@ impl Binding {
             _ => self.rules.iter().map(|text| rule(text)).collect(),
         };
         let role_name = self.role.as_ref().unwrap_or(&self.name);
+        let kind = if self.namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
         [
             json!({"kind": "ClusterRole", "metadata": {"name": role_name}, "rules": rules}),
-            json!({"kind": "ClusterRoleBinding", "metadata": {"name": self.name},
+            json!({"kind": kind, "metadata": {"name": self.name, "namespace": self.namespace},
                 "subjects": users.chain(groups).chain(accounts).collect::<Vec<_>>(),
                 "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role_name}}),
         ]
@@ -75,7 +87,7 @@ fn bindings(platform: &str) -> Vec<Binding> {
     [parse(MASTERS), parse(&std::fs::read_to_string(path).unwrap())].concat()
 }
 
-fn cluster(platform: &str, extra: Option<Binding>) -> Rbac {
+fn cluster(platform: &str, extra: impl IntoIterator<Item = Binding>) -> Rbac {
     let manifests: Vec<_> =
         bindings(platform).into_iter().chain(extra).flat_map(|binding| binding.manifests()).collect();
     from_manifests(&manifests)
@@ -146,7 +158,8 @@ fn default_rbac_has_no_bypass_and_its_administrators_are_listed() {
     }
     let (_, notes) = audit_account(&cluster("argo-cd", None), "shop/worker");
     assert!(notes[0].ends_with("ServiceAccount argocd/argocd-application-controller"), "{notes:?}");
-    assert_eq!(notes[1], "trusted as components of the cluster: ServiceAccount argocd/argocd-server");
+    let components = "ServiceAccount argocd/argocd-redis, ServiceAccount argocd/argocd-server";
+    assert_eq!(notes[1], format!("trusted as components of the cluster: {components}"));
 }
 
 #[test]
@@ -159,8 +172,7 @@ fn the_workers_account_among_the_administrators_is_a_bypass() {
             "group:system:serviceaccounts",
             "group:system:authenticated",
         ] {
-            let admin = Binding { role: Some("cluster-admin".into()), ..Binding::extra(subject, "") };
-            let rbac = cluster(platform, Some(admin));
+            let rbac = cluster(platform, Some(Binding::admin(subject)));
             for (findings, _) in audits(&rbac, "shop/worker") {
                 assert!(findings.first().is_some_and(Finding::is_writer_bypass), "{platform}: {subject}");
             }
@@ -212,6 +224,7 @@ fn other_subjects_remain_bypasses_on_every_platform() {
             ("alice", "get,patch * *"),
             ("kubelets", "get nodes/proxy"),
             ("group:kubelet", "get nodes/proxy"),
+            ("group:eks:developers", "get nodes/proxy"),
             ("argocd/other", "get nodes/proxy"),
             ("other/argocd-server", "get nodes/proxy"),
         ] {
@@ -245,6 +258,141 @@ fn acting_as_an_administrator_or_a_privileged_component_is_a_bypass() {
                 audit_objects(&from_manifests(&manifests), "shop/worker", ClaimKind::Annotation, true);
             assert_eq!(findings.iter().any(Finding::is_writer_bypass), is_bypass, "{rule} {name}");
         }
+    }
+}
+
+/// Platforms, each with a namespace in which a trusted account can bypass the guard.
+const TRUSTED_NAMESPACES: [(&str, &str); 6] = [
+    ("argo-cd", "argocd"),
+    ("flux", "flux-system"),
+    ("k3s", "kube-system"),
+    ("kubeadm", "local-path-storage"),
+    ("openshift", "openshift-monitoring"),
+    // The tests add an administrator there.
+    ("eks", "ci"),
+];
+
+#[test]
+fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
+    for (platform, namespace) in TRUSTED_NAMESPACES {
+        for (rule, is_certain) in [
+            ("create pods", true),
+            ("patch deployments apps", true),
+            ("create cronjobs batch", true),
+            ("create pods/exec", true),
+            ("create secrets", true),
+            ("bind clusterroles rbac.authorization.k8s.io", true),
+            ("get secrets", false),
+            ("watch secrets", false),
+        ] {
+            let audit = |namespace: &str| {
+                let extra = [Binding::admin("ci/deployer"), Binding::local(namespace, "shop/worker", rule)];
+                audits(&cluster(platform, extra), "shop/worker")
+            };
+            let [(account, _), objects @ ..] = audit(namespace);
+            let limits: Vec<_> = account.iter().map(Finding::limit_name).collect();
+            assert_eq!(limits, [Some(LimitName::OtherIdentitiesNotFenced)], "{namespace}: {rule}");
+            for (findings, _) in objects {
+                let finding =
+                    about(&findings, "shop/worker").unwrap_or_else(|| panic!("{namespace}: {rule}"));
+                assert!(finding.is_bypass() && finding.fix.is_none(), "{finding:?}");
+                assert_eq!(finding.is_writer_bypass(), is_certain, "{finding:?}");
+            }
+            for (findings, _) in audit("elsewhere") {
+                assert!(
+                    findings.iter().all(|finding| finding.message.contains("argocd-server may")),
+                    "{findings:?}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_role_binding_beside_a_trusted_account_is_a_bypass_for_any_other_subject() {
+    for (platform, namespace) in TRUSTED_NAMESPACES {
+        for (rule, is_bypass) in [
+            ("create pods", true),
+            ("create serviceaccounts/token", true),
+            ("impersonate serviceaccounts", true),
+            ("get secrets", false),
+            ("create configmaps", false),
+        ] {
+            let extra = [Binding::admin("ci/deployer"), Binding::local(namespace, "tools/runner", rule)];
+            for (findings, _) in audits(&cluster(platform, extra), "shop/worker") {
+                assert_eq!(about(&findings, "tools/runner").is_some(), is_bypass, "{namespace}: {rule}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_chain_of_trusted_accounts_hides_no_worker() {
+    let is_reported = |platform: &str, link: Binding, namespace: &str| {
+        let rbac = cluster(platform, [link, Binding::local(namespace, "shop/worker", "create pods")]);
+        audit_objects(&rbac, "shop/worker", ClaimKind::PodIdentity, true)
+            .0
+            .iter()
+            .any(Finding::is_writer_bypass)
+    };
+    for (rule, expected) in [("create pods", true), ("get pods", false)] {
+        let link = Binding::local("openshift-monitoring", "openshift-logging/collector", rule);
+        assert_eq!(is_reported("openshift", link, "openshift-logging"), expected, "{rule}");
+    }
+    for (admins, expected) in [("group:system:serviceaccounts:ci", true), ("group:ci", false)] {
+        assert_eq!(is_reported("eks", Binding::admin(admins), "ci"), expected, "{admins}");
+    }
+}
+
+/// A former owner may run as any account of the namespace.
+#[test]
+fn reading_secrets_counts_for_every_possible_owner_until_the_trusted_account_is_exempt() {
+    let rbac =
+        cluster("eks", [Binding::admin("ci/deployer"), Binding::local("ci", "shop/former", "get secrets")]);
+    let context =
+        GuardContext { has_one_account: false, ..guard_context(&enrolment("shop/worker"), Vec::new()) };
+    let (findings, _) = find(&rbac, &context, ClaimKind::PodIdentity, &[]);
+    assert!(about(&findings, "shop/former").is_some(), "{findings:?}");
+    let exempt = json!({"user": "system:serviceaccount:ci:deployer", "reason": "It has no token Secret."});
+    let exempt = serde_json::from_value(exempt).unwrap();
+    assert_eq!(find(&rbac, &context, ClaimKind::PodIdentity, &[exempt]).0, []);
+    assert_eq!(audit_account(&rbac, "shop/worker").0, []);
+}
+
+#[test]
+fn a_namespace_is_trusted_only_where_its_platform_is_installed() {
+    for (home, account) in [
+        ("openshift", "openshift-mine/app"),
+        ("argo-cd", "argocd/argocd-server"),
+        ("flux", "flux-system/source-controller"),
+        ("kubeadm", "local-path-storage/local-path-provisioner-service-account"),
+    ] {
+        for platform in PLATFORMS {
+            let rbac = cluster(platform, Some(Binding::extra(account, "get nodes/proxy")));
+            let (findings, _) = audit_account(&rbac, "shop/worker");
+            assert_eq!(about(&findings, account).is_some(), platform != home, "{platform}: {account}");
+        }
+    }
+    // On OpenShift itself, the tenant who controls such a namespace is reported.
+    let tenant = Binding::local("openshift-mine", "mallory", "* * *");
+    for (rule, is_bypass) in [("get nodes/proxy", true), ("get nodes", false)] {
+        let rbac = cluster("openshift", [tenant.clone(), Binding::extra("openshift-mine/app", rule)]);
+        assert_eq!(about(&audit_account(&rbac, "shop/worker").0, "mallory").is_some(), is_bypass, "{rule}");
+    }
+}
+
+#[test]
+fn a_tenants_binding_gains_no_trust_from_the_name_of_its_subject() {
+    for subject in ["openshift-mine/app", "kube-system/app", "eks:mine", "kubelet", "group:system:mine"] {
+        let name = subject.trim_start_matches("group:");
+        let rbac = cluster("openshift", Some(Binding::local("shop", subject, "create pods/exec")));
+        let (findings, _) = audit_account(&rbac, "shop/worker");
+        assert!(
+            about(&findings, name).is_some_and(|finding| !finding.message.contains("revoke")),
+            "{subject}"
+        );
+        let rbac = cluster("openshift", Some(Binding::extra(subject, "create pods/exec")));
+        assert_eq!(audit_account(&rbac, "shop/worker").0, [], "{subject}");
     }
 }
 
