@@ -43,6 +43,10 @@ check() {
   passed=$((passed + 1))
 }
 
+# The hosted job of this group runs its suites without root, so they cannot install a missing package themselves.
+grep --quiet "hack/deps.sh $(sed -n 's/^GROUP_system := //p' Makefile)\$" .github/workflows/ci.yml ||
+  { echo "scripts-test: the job system in .github/workflows/ci.yml must run hack/deps.sh with all of GROUP_system" >&2 && exit 1; }
+
 # Two releases with one version cannot be told apart, neither by Helm nor by a node's image cache.
 python3 hack/version.py check "$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)"
 python=$(python3 -c 'import sys; print(sys.executable)')
