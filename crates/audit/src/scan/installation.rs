@@ -121,7 +121,7 @@ async fn listed<T>(plural: &str, request: impl Future<Output = kube::Result<T>>)
         ),
         Ok(Err(kube::Error::Api(status))) if status.code == 403 => Err(format!(
             "you lack the permission to list {plural} cluster-wide. Ask for a ClusterRoleBinding to the \
-             chart's ClusterRole fencedlock-view or fencedlock-audit"
+             chart's ClusterRole fencedlock-view or fencedlock-audit, if you may see the locks of all namespaces"
         )),
         Ok(Err(error)) => Err(format!("{plural} cannot be listed: {}", apiserver::error_message(&error))),
         Err(_) => Err(format!("the request for {plural} timed out")),
