@@ -21,7 +21,7 @@ use super::{
 };
 
 /// An RBAC permission: verb, API group, resource, subresource and resource name.
-type RequiredPermission<'a> = (&'static str, &'a str, &'a str, &'a str, &'a str);
+pub type RequiredPermission<'a> = (&'static str, &'a str, &'a str, &'a str, &'a str);
 
 /// The permissions that the operator needs in each scope, as the chart grants them.
 const PERMISSIONS: [RequiredPermission<'static>; 12] = [
@@ -183,14 +183,12 @@ fn is_served<T>(listing: kube::Result<T>) -> Result<bool, kube::Error> {
     }
 }
 
-async fn is_allowed(
-    client: &Client,
-    account: Option<(&str, &str)>,
+fn attributes(
     namespace: &str,
     (verb, group, resource, subresource, name): &RequiredPermission<'_>,
-) -> Result<bool, kube::Error> {
+) -> ResourceAttributes {
     let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-    let attributes = ResourceAttributes {
+    ResourceAttributes {
         verb: text(verb),
         group: text(group),
         resource: text(resource),
@@ -198,23 +196,40 @@ async fn is_allowed(
         name: text(name),
         namespace: text(namespace),
         ..ResourceAttributes::default()
-    };
-    if let Some((home, account)) = account {
-        let groups =
-            ["system:authenticated", "system:serviceaccounts", &format!("system:serviceaccounts:{home}")];
-        let spec = SubjectAccessReviewSpec {
-            user: Some(format!("system:serviceaccount:{home}:{account}")),
-            groups: Some(groups.map(str::to_owned).into()),
-            resource_attributes: Some(attributes),
-            ..SubjectAccessReviewSpec::default()
-        };
+    }
+}
+
+/// Asks whether the ServiceAccount `(home, account)` has a permission, by itself or through one of its groups.
+pub fn access_review(
+    (home, account): (&str, &str),
+    namespace: &str,
+    permission: &RequiredPermission<'_>,
+) -> SubjectAccessReviewSpec {
+    let own_group = format!("system:serviceaccounts:{home}");
+    let groups = ["system:authenticated", "system:serviceaccounts", own_group.as_str()];
+    SubjectAccessReviewSpec {
+        user: Some(format!("system:serviceaccount:{home}:{account}")),
+        groups: Some(groups.map(str::to_owned).into()),
+        resource_attributes: Some(attributes(namespace, permission)),
+        ..SubjectAccessReviewSpec::default()
+    }
+}
+
+async fn is_allowed(
+    client: &Client,
+    account: Option<(&str, &str)>,
+    namespace: &str,
+    permission: &RequiredPermission<'_>,
+) -> Result<bool, kube::Error> {
+    if let Some(account) = account {
+        let spec = access_review(account, namespace, permission);
         let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
         let response =
             Api::<SubjectAccessReview>::all(client.clone()).create(&PostParams::default(), &review).await?;
         return Ok(response.status.is_some_and(|status| status.allowed));
     }
     let spec = SelfSubjectAccessReviewSpec {
-        resource_attributes: Some(attributes),
+        resource_attributes: Some(attributes(namespace, permission)),
         ..SelfSubjectAccessReviewSpec::default()
     };
     let review = SelfSubjectAccessReview { spec, ..SelfSubjectAccessReview::default() };

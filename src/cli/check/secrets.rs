@@ -3,12 +3,14 @@
 use std::{collections::BTreeMap, future, str::FromStr};
 
 use fencedlock_client::apiserver;
+use fencedlock_core::api::subject::Subject;
+use fencedlock_operator::preflight;
 use fencedlock_rules::rbac::{RbacPermission, allows};
 use http::{Request, Response, StatusCode};
 use k8s_openapi::{
     ByteString,
     api::{
-        authorization::v1::{LocalSubjectAccessReview, ResourceAttributes, SubjectAccessReviewSpec},
+        authorization::v1::LocalSubjectAccessReview,
         core::v1::Secret,
         rbac::v1::{ClusterRole, PolicyRule, Role, RoleBinding},
     },
@@ -117,41 +119,21 @@ impl Secrets<'_> {
         (home, account): (&str, &str),
         name: &str,
     ) -> Result<bool, String> {
-        let user = format!("system:serviceaccount:{home}:{account}");
         let permission = RbacPermission::new(&["get"], "", "secrets").within(self.namespace).named(name);
         // Both kinds have the same fields.
         for manifest in self.declared("RoleBinding").chain(self.declared("ClusterRoleBinding")) {
             let mut object = manifest.object.clone();
             object["kind"] = "RoleBinding".into();
             let Ok(binding) = serde_json::from_value::<RoleBinding>(object) else { continue };
-            let is_bound = binding.subjects.iter().flatten().any(|subject| match subject.kind.as_str() {
-                "ServiceAccount" => {
-                    subject.name == account && subject.namespace.as_deref().unwrap_or(self.namespace) == home
-                }
-                kind => kind == "User" && subject.name == user,
-            });
+            let mut subjects = binding.subjects.iter().flatten();
+            let is_bound =
+                subjects.any(|subject| Subject::from_rbac(subject, self.namespace).covers(home, account));
             if is_bound && self.rules_of(&binding).await.iter().any(|rule| allows(rule, &permission)) {
                 return Ok(true);
             }
         }
-        let attributes = ResourceAttributes {
-            verb: Some("get".to_owned()),
-            resource: Some("secrets".to_owned()),
-            namespace: Some(self.namespace.to_owned()),
-            name: Some(name.to_owned()),
-            ..ResourceAttributes::default()
-        };
-        let groups = [
-            "system:authenticated".to_owned(),
-            "system:serviceaccounts".to_owned(),
-            format!("system:serviceaccounts:{home}"),
-        ];
-        let spec = SubjectAccessReviewSpec {
-            user: Some(user),
-            groups: Some(groups.into()),
-            resource_attributes: Some(attributes),
-            ..SubjectAccessReviewSpec::default()
-        };
+        let spec =
+            preflight::access_review((home, account), self.namespace, &("get", "", "secrets", "", name));
         let review = LocalSubjectAccessReview { spec, ..LocalSubjectAccessReview::default() };
         let answer = Api::namespaced(self.client.clone(), self.namespace)
             .create(&PostParams::default(), &review)
@@ -200,5 +182,34 @@ mod tests {
             assert_eq!(address.replace_in(url).as_deref(), expected);
         }
         assert!(["db", ":1", "a@b:1", "db:x"].iter().all(|text| text.parse::<Address>().is_err()));
+    }
+
+    #[tokio::test]
+    async fn a_binding_in_the_manifests_counts_for_the_groups_of_an_account_too() {
+        let deny = |_: Request<Body>| {
+            let review = json!({"metadata": {}, "spec": {}, "status": {"allowed": false}});
+            future::ready(Response::builder().body(Body::from(review.to_string().into_bytes())))
+        };
+        let client = Client::new(tower::service_fn(deny), "n");
+        let metadata = json!({"name": "reader", "namespace": "n"});
+        let role = json!({"kind": "Role", "metadata": metadata,
+            "rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]});
+        for (kind, name, expected) in [
+            ("User", "system:serviceaccount:home:operator", true),
+            ("Group", "system:serviceaccounts:home", true),
+            ("Group", "system:authenticated", true),
+            ("Group", "system:serviceaccounts:other", false),
+            ("ServiceAccount", "operator", false),
+        ] {
+            let binding = json!({"kind": "RoleBinding", "metadata": metadata, "subjects": [{"kind": kind, "name": name}],
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "reader"}});
+            let manifests = [role.clone(), binding].map(|object| Manifest { object, place: String::new() });
+            let secrets = Secrets { client: &client, manifests: &manifests, namespace: "n" };
+            assert_eq!(
+                secrets.are_readable_by(("home", "operator"), "db").await,
+                Ok(expected),
+                "{kind} {name}"
+            );
+        }
     }
 }
