@@ -96,7 +96,7 @@ pub(super) fn with_own_checks(
     problems
 }
 
-/// The switch also removes the suppression that `init` added, because that would hide a failed proof from the audit.
+/// The switch also removes the suppression that `init` added, which the audit would later report as expired.
 fn switch_to_enforce(lock: &FencedLock) -> Option<Fix> {
     let mut fix = Fix::spec(&json!({"mode": "Enforce"}))?;
     let annotation = format!("{}{}", suppress::PREFIX, BOUNDARY_NOT_PROVEN.id);

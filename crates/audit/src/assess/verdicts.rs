@@ -3,7 +3,7 @@
 use fencedlock_catalog::findings::{
     AuditFinding, catalogue,
     object::{FindingExemption, LocatedFinding, ObjectId, SourceLocation},
-    suppress::Suppression,
+    suppress::{self, Suppression},
 };
 use fencedlock_core::api::{
     FencedLockStatus, LockClass, OwnerGrant, Verdict, conditions,
@@ -81,7 +81,7 @@ pub(super) fn record_findings(
     let located =
         |finding, excused| LocatedFinding { object: object.clone(), place: place.clone(), finding, excused };
     for finding in findings {
-        let suppression = suppressions.iter().find(|suppression| *suppression.rule == *finding.rule);
+        let suppression = suppressions.iter().find(|suppression| suppress::applies(suppression, &finding));
         let expired = suppression.filter(|suppression| suppression.until <= now);
         let excused = suppression.filter(|_| expired.is_none()).map(|suppression| {
             FindingExemption::Suppressed { reason: suppression.reason.clone(), until: suppression.until }

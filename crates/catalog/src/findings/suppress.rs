@@ -15,7 +15,7 @@ use fencedlock_core::util::text::shorten;
 use k8s_openapi::jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde_json::{Map, Value};
 
-use super::{AuditFinding, Rule, catalogue};
+use super::{AuditFinding, Rule, catalogue, finding::Severity};
 
 /// The prefix of a suppression annotation. The rule ID follows it.
 pub const PREFIX: &str = "fencedlock.dev/suppress.";
@@ -32,6 +32,12 @@ pub struct Suppression {
     pub until: Timestamp,
     /// The justification given in the annotation.
     pub reason: String,
+}
+
+/// Whether a suppression is meant for a finding, whatever its date. A trial expects a warning, so it hides no error.
+pub fn applies(suppression: &Suppression, finding: &AuditFinding) -> bool {
+    *suppression.rule == *finding.rule
+        && (suppression.reason != TRIAL_REASON || finding.severity < Severity::Error)
 }
 
 /// Parses the suppressions in an object's annotations, and returns a finding for each invalid one.

@@ -1,3 +1,4 @@
+use fencedlock_catalog::findings::suppress::TRIAL_REASON;
 use fencedlock_core::api::Verdict;
 use k8s_openapi::jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -144,18 +145,24 @@ fn boundary_with_bypass_or_failed_probe_is_an_error() {
         open["status"] = json!({"verdict": "Unproven", "reason": reason, "conditions": [
                 {"type": "Proven", "status": "False", "reason": reason, "message": "m",
                 "lastTransitionTime": "2026-12-01T00:00:00Z"}]});
-        let mut input = AuditInput::default();
-        for object in [lock(&json!({"lease": {"name": "a"}}), &["b"]), open] {
-            input.add(read::extract(&object, &SourceLocation::default(), &"default".into()).unwrap());
+        // The suppression of a trial hides only the warnings. One that a user has written hides the errors too.
+        for (why, is_hidden) in [(TRIAL_REASON, severity < Severity::Error), ("known", true)] {
+            let mut lock = lock(&json!({"lease": {"name": "a"}}), &["b"]);
+            lock["metadata"]["annotations"] =
+                json!({"fencedlock.dev/suppress.boundary-not-proven": format!("until 2027-03-31: {why}")});
+            let mut input = AuditInput::default();
+            for object in [&lock, &open] {
+                input.add(read::extract(object, &SourceLocation::default(), &"default".into()).unwrap());
+            }
+            let result = input.evaluate(&AuditOptions { is_cluster: true, ..options(None) }).0;
+            let found = result.findings.iter().find(|found| found.finding.rule.id == "boundary-not-proven");
+            assert_eq!(
+                found.map(|found| (found.finding.severity, found.excused.is_some())),
+                Some((severity, is_hidden)),
+                "{reason}, {why}: {:?}",
+                result.findings
+            );
         }
-        let result = input.evaluate(&AuditOptions { is_cluster: true, ..options(None) }).0;
-        let found = result.findings.iter().find(|found| found.finding.rule.id == "boundary-not-proven");
-        assert_eq!(
-            found.map(|found| found.finding.severity),
-            Some(severity),
-            "{reason}: {:?}",
-            result.findings
-        );
     }
 }
 
