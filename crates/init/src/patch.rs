@@ -103,7 +103,11 @@ pub(super) fn render<'a>(
     }
     let operator_image = facts.operator_image.as_deref();
     let image = choices.image.as_deref().or(operator_image).or(PUBLISHED_IMAGE).ok_or_else(|| {
-        Flag::Image.ask("An init container copies the binary from the fencedlock image. What is that image's name and tag?")
+        Flag::Image.ask(format!(
+            "An init container copies the binary from the operator's image, but no Deployment of the operator was \
+             found, in namespace {} (see --operator) or in --filename. What is that image's name and tag?",
+            choices.operator.operator_namespace()
+        ))
     })?;
 
     let at = format!("/containers/{index}");

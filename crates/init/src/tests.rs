@@ -89,6 +89,8 @@ fn each_missing_decision_is_asked_for() {
     ] {
         let result = plan(&facts, None, &choices);
         assert!(matches!(result, Err(InitError::Missing { flag, .. }) if flag == expected), "{result:?}");
+        let says_why = result.unwrap_err().to_string().contains("no Deployment of the operator was found");
+        assert_eq!(says_why, expected == Flag::Image);
         assert!(choices.answer(expected, "").is_err());
         choices.answer(expected, answer).unwrap();
     }

@@ -36,8 +36,8 @@ impl StoreType {
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 It changes nothing in the cluster or the database, and overwrites no file. On a terminal it asks for missing \
-values. With a PostgreSQL, MySQL or Redis URL in FENCEDLOCK_DATABASE_URL, it proposes tables and roles from the \
-catalogue.
+values. With a PostgreSQL or MySQL URL in FENCEDLOCK_DATABASE_URL, it proposes tables and roles from the \
+catalogue. With a Redis URL, it exempts the server's administrators, and needs --keys.
 
 Examples:
   fencedlock init cronjob/ledger-import -n books
