@@ -160,25 +160,13 @@ fn walk_object(path: &str, schema: &Value, fields: &Map<String, Value>, errors: 
             Some(_) if value.is_null() => {}
             Some(schema) => walk(&path, schema, value, errors),
             None => {
-                let suggestion = suggestion(name, properties)
+                let suggestion = crate::typos::nearest(name, properties.keys().map(String::as_str))
                     .map(|suggestion| format!("; did you mean {suggestion}?"))
                     .unwrap_or_default();
                 errors.push(FieldError { path, message: format!("is not a field of this kind{suggestion}") });
             }
         }
     }
-}
-
-/// Suggests the known field closest to a misspelled name, if one is similar enough.
-fn suggestion<'a>(name: &str, properties: &'a Map<String, Value>) -> Option<&'a str> {
-    // The longest name of a field has 24 characters.
-    let name = Some(name).filter(|name| name.len() <= 32)?.to_lowercase();
-    let similarity = |field: &str| strsim::normalized_damerau_levenshtein(&name, &field.to_lowercase());
-    let fields = properties.keys().map(|field| (similarity(field), field.as_str()));
-    fields
-        .max_by(|(left, _), (other, _)| left.total_cmp(other))
-        .filter(|(similarity, _)| *similarity >= 0.5)
-        .map(|(_, field)| field)
 }
 
 fn walk_array(path: &str, schema: &Value, items: &[Value], errors: &mut Vec<FieldError>) {

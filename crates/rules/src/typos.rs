@@ -21,7 +21,12 @@ pub struct KnownNames {
 }
 
 fn similarity(typed: &str, known: &str) -> Option<f64> {
-    Some(strsim::normalized_damerau_levenshtein(&typed.to_lowercase(), &known.to_lowercase()))
+    let (typed, known) = (typed.to_lowercase(), known.to_lowercase());
+    // The comparison is quadratic, and a name of more than twice the length is never similar.
+    if typed.chars().count() > 2 * known.chars().count() {
+        return None;
+    }
+    Some(strsim::normalized_damerau_levenshtein(&typed, &known))
         .filter(|similarity| *similarity >= MIN_SIMILARITY)
 }
 
