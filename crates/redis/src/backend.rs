@@ -99,6 +99,17 @@ impl Primary {
     }
 }
 
+/// What the audit of one node has read and found.
+pub(super) struct NodeAudit {
+    pub(super) commands: Arc<[ServerCommand]>,
+    /// The reply to `ACL LIST`.
+    pub(super) acl: Vec<String>,
+    /// The users that could write the keys.
+    pub(super) users: Vec<bypass::UserPermissions>,
+    /// Why the node would lose transactions at a restart.
+    pub(super) replay_risk: Option<String>,
+}
+
 /// The result of locking out former owners on the other nodes.
 #[derive(Default)]
 pub(super) struct NodeLockouts {
@@ -184,13 +195,12 @@ impl Redis {
         ServerKey { namespace, connection: primary.server.connection_digest(), run_id }
     }
 
-    /// Lists the users that could write the keys on the session's node, and returns why it would lose transactions at a
-    /// restart.
+    /// Audits the session's node.
     pub(super) async fn audit_node(
         &self,
         primary: &Primary,
         session: &mut RedisSession,
-    ) -> Result<(Vec<bypass::UserPermissions>, Option<String>), RedisFailure> {
+    ) -> Result<NodeAudit, RedisFailure> {
         let info = session.info(&["server", "persistence"]).await?;
         let key = self.server_key(primary, info.run_id());
         let read = async {
@@ -198,8 +208,10 @@ impl Redis {
             Ok::<_, RedisFailure>(ServerCommand::parse_all(&reply)?.into())
         };
         let commands = self.shared.commands.get_ok(key, tokio::time::Instant::now(), read).await?;
-        let users = bypass::list_writers(session, &commands, &self.names, &self.spec.keys).await?;
-        Ok((users, append_only::risk(session, &info, &commands).await?))
+        let acl: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
+        let users = bypass::list_writers(session, &commands, &acl, &self.names, &self.spec.keys).await?;
+        let replay_risk = append_only::risk(&info, &commands, &acl)?;
+        Ok(NodeAudit { commands, acl, users, replay_risk })
     }
 
     /// The operator's user, unless that is `default`. Without a password, the name in a URL may be a misplaced password.
@@ -356,9 +368,9 @@ impl Redis {
                 if !audits {
                     return Ok(Vec::new());
                 }
-                let (users, risk) = self.audit_node(primary, &mut session).await?;
-                record(risk);
-                Ok::<_, RedisFailure>(users)
+                let node = self.audit_node(primary, &mut session).await?;
+                record(node.replay_risk);
+                Ok::<_, RedisFailure>(node.users)
             };
             match lockout.await {
                 Ok(users) => result.users.extend(users),

@@ -9,13 +9,13 @@ use redis::Value;
 use super::{
     audit::{
         acl::{AclUser, ServerCommand},
-        bypass, fixes,
+        fixes,
         patterns::overlap,
     },
-    backend::Redis,
+    backend::{NodeAudit, Redis},
     connection::{
         error::{DriverFault, RedisFailure},
-        server::{RedisServer, RedisSession, args},
+        server::{RedisServer, args},
     },
 };
 
@@ -39,13 +39,14 @@ impl Redis {
     async fn read_findings(&self) -> Result<Findings, RedisFailure> {
         let (primary, mut session) = self.connect().await?;
         let mut findings = Findings::default();
-        let (commands, all_users) = read_users(&mut session).await?;
+        let NodeAudit { commands, acl, mut users, replay_risk } =
+            self.audit_node(&primary, &mut session).await?;
         if commands.iter().all(|command| command.name != "acl|setuser") {
             findings.push(self.cannot_enforce("it has no command ACL SETUSER").await);
             return Ok(findings);
         }
         let login = self.login().await;
-        if let Some(operator) = all_users.iter().find(|user| Some(&user.name) == login.as_ref()) {
+        if let Some(operator) = parse_users(&acl)?.iter().find(|user| Some(&user.name) == login.as_ref()) {
             let is_needed = |rule: &&str| {
                 !OPTIONAL_RULES.contains(rule) && (primary.names.in_cluster || !rule.starts_with("+cluster"))
             };
@@ -56,11 +57,10 @@ impl Redis {
             findings
                 .extend((!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()));
         }
-        let (mut users, risk) = self.audit_node(&primary, &mut session).await?;
-        findings.add(&Reason::NotDurable, risk);
+        findings.add(&Reason::NotDurable, replay_risk);
         for (node, session) in primary.server.connect_to_others(&primary.topology.replicas).await {
             match async { self.audit_node(&primary, &mut session?).await }.await {
-                Ok((found, risk)) => {
+                Ok(NodeAudit { users: found, replay_risk: risk, .. }) => {
                     users.extend(found);
                     findings.add(&Reason::NotDurable, risk.map(|risk| format!("{node}: {risk}")));
                 }
@@ -70,12 +70,7 @@ impl Redis {
                 )),
             }
         }
-        users.sort_by(|a, b| a.name.cmp(&b.name));
-        users.dedup();
-        let exempt = self.exempt_users();
-        let (bypasses, shared) = bypass::findings(&users, &exempt);
-        findings.extend(bypasses.into_iter().chain(bypass::default_user_limit(&users, &exempt)));
-        findings.add(&Reason::TargetShared, shared);
+        self.add_user_findings(users, &mut findings);
         Ok(findings)
     }
 }
@@ -103,10 +98,8 @@ fn has_rule(user: &AclUser, commands: &[ServerCommand], rule: &str) -> bool {
         .all(|command| user.selectors.iter().any(|selector| selector.allows(command)))
 }
 
-async fn read_users(session: &mut RedisSession) -> Result<(Vec<ServerCommand>, Vec<AclUser>), RedisFailure> {
-    let commands = ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
-    let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
-    Ok((commands, lines.iter().map(|line| AclUser::parse(line)).collect::<Result<_, _>>()?))
+fn parse_users(acl: &[String]) -> Result<Vec<AclUser>, StoreError> {
+    acl.iter().map(|line| AclUser::parse(line)).collect()
 }
 
 /// Reads the administrators of a server, for `fencedlock init`: the named users with a password that may manage users.
@@ -115,7 +108,8 @@ async fn read_users(session: &mut RedisSession) -> Result<(Vec<ServerCommand>, V
 /// When the server cannot be reached, or the user may not list the others.
 pub async fn catalogue(access: &ConnectionSource) -> Result<Catalogue, StoreError> {
     let mut session = RedisServer::find(&access.clone().into(), None).await?.session().await?;
-    let (commands, users) = read_users(&mut session).await?;
+    let commands = ServerCommand::parse_all(&session.query::<Vec<Value>>(&args(["COMMAND"])).await?)?;
+    let users = parse_users(&session.query::<Vec<String>>(&args(["ACL", "LIST"])).await?)?;
     let is_administrator = |user: &AclUser| {
         user.name != "default"
             && !user.is_disabled

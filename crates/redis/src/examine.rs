@@ -11,7 +11,7 @@ use fencedlock_core::{
     util::text::{and_more, shorten},
     with_fields,
 };
-use fencedlock_rules::finding::{Finding, Reason};
+use fencedlock_rules::finding::{Finding, Findings, Reason};
 use fencedlock_store::{
     Examination, ExamineRequest, Fence, Owner, proof,
     proof::{ClaimForm, GuardScope, ProbeResults, Profile},
@@ -20,7 +20,7 @@ use redis::Value;
 
 use super::{
     audit::{bypass, fixes},
-    backend::{Primary, Redis, admitted, fence},
+    backend::{NodeAudit, Primary, Redis, admitted, fence},
     connection::{
         connections::Connections,
         error::RedisFailure,
@@ -105,7 +105,20 @@ impl Redis {
             .with_removal(grant, "A managed service refuses this. On your own server, run it on every node.")
     }
 
-    pub(super) fn exempt_users(&self) -> BTreeSet<&str> {
+    /// Adds the bypasses and limits that follow from the writers on all nodes.
+    pub(super) fn add_user_findings(&self, mut users: Vec<bypass::UserPermissions>, findings: &mut Findings) {
+        users.sort_by(|a, b| a.name.cmp(&b.name));
+        users.dedup();
+        let exempt = self.exempt_users();
+        let (bypasses, shared) = bypass::findings(&users, &exempt);
+        findings.extend(bypasses);
+        if !findings.has(&Reason::TargetShared) {
+            findings.add(&Reason::TargetShared, shared);
+        }
+        findings.extend(bypass::default_user_limit(&users, &exempt));
+    }
+
+    fn exempt_users(&self) -> BTreeSet<&str> {
         self.spec.exempt_users.iter().map(|exempt| exempt.user.as_str()).collect()
     }
 
@@ -121,7 +134,7 @@ impl Redis {
         let exempt = self.exempt_users();
         let store = UserStore::inspect(session).await?;
         examination.fence = fence(&read_fence(session, &self.guard(primary), owner).await?);
-        let (mut users, replay_risk) = self.audit_node(primary, session).await?;
+        let NodeAudit { mut users, replay_risk, .. } = self.audit_node(primary, session).await?;
         self.compare_with_last_poll(primary, session).await;
         if owner.is_some_and(|owner| owner.holder.is_some() && password_hash(owner.holder()).is_none()) {
             examination.findings.add_notes([
@@ -206,7 +219,7 @@ impl Redis {
             store.save(session).await?.risk()
         };
         examination.findings.add_notes(store.notes());
-        let (mut users, replay_risk) = self.audit_node(primary, session).await?;
+        let NodeAudit { mut users, replay_risk, .. } = self.audit_node(primary, session).await?;
         // Each server has users of its own.
         let current_owner = owner.map(admitted).filter(|owner| owner.epoch == state.epoch);
         let lockouts = self
@@ -215,15 +228,7 @@ impl Redis {
         self.replication.record(primary.replication(!lockouts.failed_nodes.is_empty()));
         examination.findings.add(&Reason::NotDurable, risk.or(replay_risk).or(lockouts.not_durable));
         users.extend(lockouts.users);
-        users.sort_by(|a, b| a.name.cmp(&b.name));
-        users.dedup();
-        let exempt = self.exempt_users();
-        let (bypasses, shared) = bypass::findings(&users, &exempt);
-        examination.findings.extend(bypasses);
-        if !examination.findings.has(&Reason::TargetShared) {
-            examination.findings.add(&Reason::TargetShared, shared);
-        }
-        examination.findings.extend(bypass::default_user_limit(&users, &exempt));
+        self.add_user_findings(users, &mut examination.findings);
         if let Some((node, others)) = lockouts.failed_nodes.split_first() {
             let detail = format!(
                 "{node}{} may still admit a former owner, and could take over the keys: allow the operator \

@@ -4,26 +4,21 @@
 //! silently drop the commands that it may not run. That includes the moves of the fence, and the writes of scripts.
 
 use super::acl::{AclUser, ServerCommand};
-use crate::connection::{
-    error::RedisFailure,
-    info::Info,
-    server::{RedisSession, args},
-};
+use crate::connection::{error::RedisFailure, info::Info};
 
 /// The first version of Redis that replays without permission checks. Valkey reports version 7.2 here, and is affected
 /// at least up to its own 9.1.0.
 const FIXED_IN: [u32; 2] = [8, 6];
 
-/// Returns the risk and its remedy. `info` has the sections `server` and `persistence`.
-pub(crate) async fn risk(
-    session: &mut RedisSession,
+/// Returns the risk and its remedy. `info` has the sections `server` and `persistence`, and `lines` are those of `ACL LIST`.
+pub(crate) fn risk(
     info: &Info,
     commands: &[ServerCommand],
+    lines: &[String],
 ) -> Result<Option<String>, RedisFailure> {
     if !info.has_append_only_file() || is_fixed(info.field("redis_version")) {
         return Ok(None);
     }
-    let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
     let default = lines.iter().find(|line| line.starts_with("user default "));
     let default = default.map(|line| AclUser::parse(line)).transpose()?.unwrap_or_default();
     let may_replay =

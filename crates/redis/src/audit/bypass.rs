@@ -68,15 +68,16 @@ const KEYLESS: &[&str] = &[
 /// Commands that store code which the next owner may call. They are expected of users that are not owners.
 const STORES_CODE: &[&str] = &["function|load", "function|restore"];
 
-/// Lists every user that could write the keys. The lock's own users are checked only for keyless commands.
+/// Lists every user in `lines` of `ACL LIST` that could write the keys. The lock's own users are checked only for
+/// keyless commands.
 pub(crate) async fn list_writers(
     session: &mut RedisSession,
     commands: &[ServerCommand],
+    lines: &[String],
     names: &RedisNames,
     keys: &[String],
 ) -> Result<Vec<UserPermissions>, RedisFailure> {
     let operator: String = session.query(&args(["ACL", "WHOAMI"])).await?;
-    let lines: Vec<String> = session.query(&args(["ACL", "LIST"])).await?;
     let available = |names: &[&str]| -> Vec<_> {
         names.iter().filter_map(|name| commands.iter().find(|command| command.name == *name)).collect()
     };
@@ -84,7 +85,7 @@ pub(crate) async fn list_writers(
     let keyless_and_code = available(&[KEYLESS, STORES_CODE].concat());
     let mut writers = Vec::new();
     let guarded = keys;
-    for line in &lines {
+    for line in lines {
         let user = AclUser::parse(line)?;
         let (keys, keyless) = if names.epoch_of(&user.name).is_some() {
             (Vec::new(), allowed(&user, &keyless_and_code))
