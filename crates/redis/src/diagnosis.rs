@@ -17,6 +17,7 @@ use super::{
         error::{DriverFault, RedisFailure},
         server::{RedisServer, args},
     },
+    guard::persistence::UserStore,
 };
 
 /// The operator works without these rules.
@@ -56,6 +57,11 @@ impl Redis {
                 .collect();
             findings
                 .extend((!missing.is_empty()).then(|| missing_rules(&operator.name, &missing, "").into()));
+        }
+        match UserStore::read(&mut session).await {
+            // The missing rule is among the findings.
+            Err(error) if error.driver_cause() == Some(DriverFault::PermissionDenied) => {}
+            read => findings.add(&Reason::NotDurable, read?.0.predicted_risk()),
         }
         findings.add(&Reason::NotDurable, replay_risk);
         for (node, session) in primary.server.connect_to_others(&primary.topology.replicas).await {

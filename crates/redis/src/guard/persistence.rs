@@ -116,6 +116,17 @@ impl UserStore {
     /// Inspects a server and updates its marker. Call it before creating or deleting any user there, which
     /// would destroy the evidence.
     pub(crate) async fn inspect(session: &mut RedisSession) -> Result<Self, RedisFailure> {
+        let (store, users) = Self::read(session).await?;
+        let marker = store.exposure.marker(&store.info);
+        if !users.contains(&marker) {
+            session.query::<Value>(&args(["ACL", "SETUSER", &marker, "off"])).await?;
+            delete_markers(session, &users).await?;
+        }
+        Ok(store)
+    }
+
+    /// Inspects a server and changes nothing. Also returns the names of its users.
+    pub(crate) async fn read(session: &mut RedisSession) -> Result<(Self, Vec<String>), RedisFailure> {
         let has_acl_file = match session.try_query::<Vec<String>>(&args(["CONFIG", "GET", "aclfile"])).await {
             Ok(setting) => setting.get(1).map(|path| !path.is_empty()),
             Err(error) if error.cause.is_command_unavailable() => None,
@@ -126,12 +137,7 @@ impl UserStore {
         let info = session.info(&["server", "memory", "modules", "commandstats"]).await?;
         let users: Vec<String> = session.query(&args(["ACL", "USERS"])).await?;
         let exposure = Exposure::infer(&info, &users, has_acl_file == Some(true));
-        let marker = exposure.marker(&info);
-        if !users.contains(&marker) {
-            session.query::<Value>(&args(["ACL", "SETUSER", &marker, "off"])).await?;
-            delete_markers(session, &users).await?;
-        }
-        Ok(Self { info, has_acl_file, exposure })
+        Ok((Self { info, has_acl_file, exposure }, users))
     }
 
     /// Updates the file where that is needed and safe.

@@ -5,7 +5,7 @@ use std::fs;
 
 use fencedlock_core::api::GuardMode::{Enforce, Observe};
 use fencedlock_redis::{Redis, Template};
-use fencedlock_store::{Activation, Change, ExamineError};
+use fencedlock_store::{Activation, Backend, Change, ExamineError};
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
     redis::{
@@ -155,6 +155,22 @@ async fn a_saved_owner_that_cannot_be_removed_is_reported_until_the_clean_up() {
         fs::write(server.dir.join("redis.conf"), cleaned.join("\n")).unwrap();
         server.restart();
         assert_durable_takeover(&mut server, &boundary).await;
+    }
+}
+
+#[tokio::test]
+async fn a_diagnosis_finds_a_saved_owner_that_cannot_be_removed_and_changes_no_user() {
+    for has_module in [false, true] {
+        let mut server = Server::start(&[&users()]);
+        activate_as_released(&server).await;
+        if has_module {
+            restart_with_module(&mut server);
+        }
+        let before = server.query("ACL LIST").await;
+        let problems = server.boundary(Enforce).diagnose().await.unwrap();
+        let is_reported = problems.iter().any(|problem| problem.reason == "FenceNotDurable");
+        assert_eq!(is_reported, has_module, "{problems:?}");
+        assert_eq!(server.query("ACL LIST").await, before);
     }
 }
 
