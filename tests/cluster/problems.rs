@@ -174,6 +174,29 @@ async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_writer_hides_no_forgotten_table_and_its_fixes_wait_for_a_check() {
+    let (lab, db) = (Lab::new().await, Db::new().await);
+    db.create_table("sums", "(v text)").await;
+    db.admin.batch_execute(&format!("revoke {} from {}", db.writer, db.operator)).await.unwrap();
+    lab.share_secret(&db).await;
+    let _operator = lab.operator_with_defaults().await;
+    let mut spec = boundary(&db, "Observe");
+    spec["postgres"]["writerRoles"] = json!([format!("{}x", db.writer)]);
+    lab.declare_spec("a", critical_lock()).await;
+    lab.declare_boundary("db", spec).await;
+    let (shell, status) = (Shell::new(&lab), format!("fencedlock status a -n {}", lab.namespace));
+
+    shell.until_output(&status, &format!("Did you mean \"{}\"?", db.writer)).await;
+    shell
+        .until_output(&status, &format!("as {}, a former owner can still write public.sums", db.writer))
+        .await;
+    let script = shell.until_output(&format!("{status} --fixes"), &format!("GRANT {}", db.writer)).await;
+    assert!(!script.contains("harmlessWrites"), "{script}");
+    // No client is set, so a statement that ran would fail.
+    assert!(shell.run(&script).contains("Skipped a fix that needs your check"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_setup_error_has_a_reason_of_its_own() {
     let (lab, db) = (Lab::new().await, Db::new().await);
     let _operator = lab.operator_with_defaults().await;

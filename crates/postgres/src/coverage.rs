@@ -1,11 +1,14 @@
 //! Reads which tables the writer roles of a boundary may write.
 
-use fencedlock_rules::coverage::{GuardId, Permissions, Target, Writable};
+use fencedlock_rules::{
+    coverage::{GuardId, Permissions, Target, Writable},
+    typos,
+};
 use fencedlock_store::{StoreError, scheduler::Work};
 use tokio::time::Instant;
 use tokio_postgres::Row;
 
-use super::{connection::session::Session, database::Database, monitor::writable};
+use super::{audit::declared_roles, connection::session::Session, database::Database, monitor::writable};
 
 /// Reads the privileges of `writerRoles` from the catalogue of the boundary's database, as they are at or after
 /// the time of the request.
@@ -37,17 +40,27 @@ async fn query(
     let context = "select current_database()::text as database, $1 <@ array(select rolname::text from \
                    pg_roles) as roles_exist";
     let context = session.prepared_one(context, &[&roles]).await?;
-    let writable = if roles.is_empty() || !context.get::<_, bool>("roles_exist") {
+    let existing = if context.get::<_, bool>("roles_exist") {
+        Some(roles.to_vec())
+    } else {
+        typos::corrected_roles(roles, &declared_roles::existing(session).await?)
+    };
+    let writable = if let Some(writers) = existing.as_deref().filter(|writers| !writers.is_empty()) {
+        let (rows, digest) = writable::read(session, writers).await?;
+        database.poller.record_writable(writers, &digest);
+        Ok(rows.iter().map(|row| to_writable(row, namespace, store_id)).collect())
+    } else {
         Err("spec.postgres.writerRoles is empty or names a role that does not exist: list the roles that \
              the workers use"
             .to_owned())
-    } else {
-        let (rows, digest) = writable::read(session, roles).await?;
-        database.poller.record_writable(roles, &digest);
-        Ok(rows.iter().map(|row| to_writable(row, namespace, store_id)).collect())
     };
     let scope = format!("PostgreSQL database {:?}", context.get::<_, &str>("database"));
-    Ok(Permissions { scope, writers: roles.to_vec(), writable, exempt: Vec::new() })
+    Ok(Permissions {
+        scope,
+        writers: existing.unwrap_or_else(|| roles.to_vec()),
+        writable,
+        exempt: Vec::new(),
+    })
 }
 
 fn to_writable(row: &Row, namespace: &str, store_id: &str) -> Writable {

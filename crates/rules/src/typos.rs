@@ -79,25 +79,41 @@ pub fn of_tables(sql: SqlTables<'_>, known: &KnownNames) -> Vec<Problem> {
     problems
 }
 
+/// The position of each `declared` role that does not exist and resembles an undeclared one, with that one.
+fn meant_roles<'a>(declared: &'a [String], known: &'a [String]) -> Vec<(usize, &'a str)> {
+    let mut taken: Vec<_> = declared.iter().map(String::as_str).collect();
+    let mut found = Vec::new();
+    for (index, name) in declared.iter().enumerate().filter(|(_, name)| !known.contains(name)) {
+        let candidates = known.iter().map(String::as_str).filter(|role| !taken.contains(role));
+        let Some(meant) = nearest(name, candidates) else { continue };
+        taken.push(meant);
+        found.push((index, meant));
+    }
+    found
+}
+
+/// The `declared` roles after the corrections of [`of_roles`]. `None` if one still does not exist.
+pub fn corrected_roles(declared: &[String], known: &[String]) -> Option<Vec<String>> {
+    let mut roles = declared.to_vec();
+    for (index, meant) in meant_roles(declared, known) {
+        meant.clone_into(&mut roles[index]);
+    }
+    roles.iter().all(|role| known.contains(role)).then_some(roles)
+}
+
 /// A problem for each of the `declared` roles that does not exist, and resembles an undeclared one. `field` is the
 /// path of their list.
 pub fn of_roles(field: &str, declared: &[String], known: &KnownNames) -> Vec<Problem> {
-    let mut taken: Vec<_> = declared.iter().map(String::as_str).collect();
-    let mut problems = Vec::new();
-    for (index, name) in declared.iter().enumerate().filter(|(_, name)| !known.roles.contains(name)) {
-        let candidates = known.roles.iter().map(String::as_str).filter(|role| !taken.contains(role));
-        let Some(meant) = nearest(name, candidates) else { continue };
-        taken.push(meant);
+    let describe = |(index, meant): (usize, &str)| {
+        let name = declared[index].as_str();
         let message = format!(
             "{field}[{index}]: {name:?} does not exist: create it, or correct the name{}",
             hint(meant)
         );
         let fix = Fix::correction(&[(format!("{}/{index}", pointer(field)), name, meant)]);
-        problems.push(
-            Problem::new(reason::ROLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS))),
-        );
-    }
-    problems
+        Problem::new(reason::ROLE_MISSING, message).with_fix(fix.map(|fix| fix.with_caution(GUESS)))
+    };
+    meant_roles(declared, &known.roles).into_iter().map(describe).collect()
 }
 
 #[cfg(test)]
@@ -146,5 +162,7 @@ mod tests {
         );
         assert!(problems[0].message.ends_with("Did you mean \"hr.payslips\"?"), "{problems:?}");
         assert!(fixes.iter().all(|fix| fix.caution.is_some()));
+        assert_eq!(corrected_roles(&typed.writer_roles, &known.roles), Some(vec!["payrun".to_owned()]));
+        assert_eq!(corrected_roles(&["payrn".to_owned(), "web".to_owned()], &known.roles), None);
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use fencedlock_core::{
-    api::{Fix, Problem},
+    api::{Fix, Problem, conditions::reason},
     util::text::{printable, shell_quoted},
 };
 use fencedlock_rules::spec_changes::{difference, extend};
@@ -17,6 +17,8 @@ use super::spec_patch::{self, yaml};
 
 /// A grant that fails must stop the patch that needs it. An interactive shell would exit too.
 const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
+
+const ASSUMES_GUESS: &str = "This assumes that each mistyped name was meant to be the nearest one. Run it together with their corrections.";
 
 /// An object that fixes may change.
 pub(crate) struct Declaration {
@@ -49,6 +51,16 @@ impl<'a> Review<'a> {
     /// A caution concerns the statements, if there are any. The change of the spec is then their alternative.
     fn of_spec(fix: &'a Fix) -> Self {
         if fix.caution.is_some() && fix.sql.is_some() { Self::Risk } else { Self::of(fix) }
+    }
+
+    /// An object's problems were found as if each guessed name were right. While one is unconfirmed, no fix of that
+    /// object is plainly safe.
+    fn given_guesses(self, of_object: &[Entry<'_>]) -> Self {
+        let is_guess = |entry: &Entry<'_>| {
+            let names = [reason::TABLE_MISSING, reason::ROLE_MISSING, reason::SECRET_KEY_MISSING];
+            entry.fix.caution.is_some() && names.contains(&entry.problem.reason.as_str())
+        };
+        if self == Self::None && of_object.iter().any(is_guess) { Self::Caution(ASSUMES_GUESS) } else { self }
     }
 
     const fn prefix(self) -> &'static str {
@@ -190,16 +202,16 @@ fn statements(name: Option<&str>, declaration: Option<&Declaration>, entries: &[
         entry.fix.sql.as_ref().map(|_| if entry.fix.accepts_risk { entry.number } else { 0 })
     };
     let mut lines = Vec::new();
-    for entries in group(entries, key).values() {
-        let review = Review::of(entries[0].fix);
+    for chosen in group(entries, key).values() {
+        let review = Review::of(chosen[0].fix).given_guesses(entries);
         let mut body: Vec<String> = Vec::new();
-        for line in entries.iter().filter_map(|entry| entry.fix.sql.as_ref()).flat_map(|text| text.lines()) {
+        for line in chosen.iter().filter_map(|entry| entry.fix.sql.as_ref()).flat_map(|text| text.lines()) {
             // Redis must save its users again after each change.
             if type_ == Some("Redis") || body.iter().all(|known| known != line) {
                 body.push(line.to_owned());
             }
         }
-        lines.extend(review.comments(entries));
+        lines.extend(review.comments(chosen));
         lines.extend(here_document(&format!("{}{client}", review.prefix()), body));
     }
     titled(&format!("# Statements, for an administrator of the store of write boundary {name}"), lines)
@@ -215,16 +227,17 @@ fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timest
     });
     let mut lines = Vec::new();
     let mut object = declaration.map(|declaration| declaration.object.clone()).unwrap_or_default();
-    for ((review, _), entries) in groups {
-        lines.extend(review.comments(&entries));
+    for ((own_review, _), chosen) in groups {
+        let review = own_review.given_guesses(entries);
+        lines.extend(review.comments(&chosen));
         let Some(declaration) = declaration else {
             lines.push("# This patch needs permission to list WriteBoundaries.".to_owned());
             continue;
         };
         let changed =
-            spec_patch::changed(&object, &entries.iter().map(|entry| entry.fix).collect::<Vec<_>>(), now);
+            spec_patch::changed(&object, &chosen.iter().map(|entry| entry.fix).collect::<Vec<_>>(), now);
         lines.extend(patch(review.prefix(), declaration.place.as_deref(), &object, &changed));
-        if review == Review::None {
+        if own_review == Review::None {
             object = changed;
         }
     }

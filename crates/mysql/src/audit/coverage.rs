@@ -6,7 +6,10 @@ use std::{
 };
 
 use fencedlock_core::api::{MySqlBoundary, MySqlBoundaryExt};
-use fencedlock_rules::coverage::{GuardId, GuardPlan, Permissions, Target, Writable};
+use fencedlock_rules::{
+    coverage::{GuardId, GuardPlan, Permissions, Target, Writable},
+    typos,
+};
 use fencedlock_store::{change_detector::fingerprint, recent::RecentReads, scheduler::Work};
 use tokio::time::Instant;
 
@@ -98,15 +101,18 @@ pub(crate) async fn read(
     if let Some(tracker) = context.server.trackers.get(&context.template.id) {
         tracker.record_targets(fingerprint(&targets));
     }
-    let writable =
-        if writers.is_empty() || !writers.iter().all(|writer| inventory.privileges.users.contains(writer)) {
-            Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned())
-        } else {
+    let existing = inventory.existing(writers);
+    let writable = match &existing {
+        Some(users) if users == writers => Ok(inventory.with_guards(&context.spec, &targets, by_name)),
+        Some(users) => {
+            let targets = inventory.candidates.targets(&inventory.privileges, users);
             Ok(inventory.with_guards(&context.spec, &targets, by_name))
-        };
+        }
+        None => Err("spec.mysql.writerUsers names a user that does not exist: correct it".to_owned()),
+    };
     Ok(Permissions {
         scope: "MySQL server".to_owned(),
-        writers: writers.clone(),
+        writers: existing.unwrap_or_else(|| writers.clone()),
         writable,
         exempt: Vec::new(),
     })
@@ -187,6 +193,14 @@ impl Inventory {
         }
         let candidates = Candidates::read(session, &["true".to_owned()]).await?;
         Ok(Self { privileges, candidates, operator: Grantee::read(session).await?, guards })
+    }
+
+    /// The writers, with the nearest user for each mistyped one. `None` if there is no writer, or no such user.
+    fn existing(&self, writers: &[String]) -> Option<Vec<String>> {
+        // The operator's user is no correction.
+        let is_candidate = |user: &&String| **user != self.operator.login || writers.contains(user);
+        let known: Vec<_> = self.privileges.users.iter().filter(is_candidate).cloned().collect();
+        typos::corrected_roles(writers, &known).filter(|users| !users.is_empty())
     }
 
     /// What it takes to add a table to the boundary. `None` if it has a guard, or cannot have one.

@@ -11,6 +11,12 @@ use tokio_postgres::Row;
 use super::catalogue::ADMINISTRATORS;
 use crate::Session;
 
+/// The names of all roles on the server.
+pub(crate) async fn existing(session: &Session) -> Result<Vec<String>, StoreError> {
+    let roles = session.query("select rolname::text from pg_roles", &[]).await?;
+    Ok(roles.iter().map(|row| row.get(0)).collect())
+}
+
 /// Fails with the first of the [`problems`].
 pub(crate) async fn check(session: &Session, spec: &PostgresBoundary) -> Result<(), StoreError> {
     let first = problems(session, spec).await?.into_iter().next();

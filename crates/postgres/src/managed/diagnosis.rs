@@ -101,9 +101,6 @@ impl Postgres {
 
 async fn known_names(session: &Session) -> Result<KnownNames, StoreError> {
     let tables = session.query(include_str!("../queries/known_tables.sql"), &[&SCHEMA]).await?;
-    let roles = session.query("select rolname::text from pg_roles", &[]).await?;
-    Ok(KnownNames {
-        tables: tables.iter().map(|row| (row.get("schema"), row.get("name"))).collect(),
-        roles: roles.iter().map(|row| row.get(0)).collect(),
-    })
+    let roles = declared_roles::existing(session).await?;
+    Ok(KnownNames { tables: tables.iter().map(|row| (row.get("schema"), row.get("name"))).collect(), roles })
 }

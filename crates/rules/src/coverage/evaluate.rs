@@ -43,7 +43,7 @@ pub struct GuardPlan {
 pub struct Permissions<W = Writable> {
     /// The store, for display.
     pub scope: String,
-    /// The worker's roles or ServiceAccounts.
+    /// The worker's roles or ServiceAccounts. A declared role that does not exist may be replaced by the nearest one.
     pub writers: Vec<String>,
     /// The targets, or why they cannot be determined.
     pub writable: Result<Vec<W>, String>,
@@ -61,10 +61,15 @@ pub struct Gaps {
     pub(crate) plans: BTreeMap<String, (String, String, GuardPlan)>,
     /// The positions of the entries in `spec.harmlessWrites` that match no writable target.
     pub(crate) unmatched: Vec<usize>,
+    /// Whether these are the gaps of the role that a mistyped writer resembles. They get no fix.
+    pub(crate) is_guess: bool,
 }
 
 /// The number of names in [`Gaps::unguarded`]. `spec.harmlessWrites` has room for twice as many.
 const MAX_UNGUARDED: usize = 32;
+
+const GUESSED_WRITER: &str =
+    "a declared writer does not exist, so only the role with the nearest name was checked";
 
 /// The remedy for an uncovered target.
 pub(crate) const REMEDY: &str = "guard each target with a boundary, revoke the permission, or declare it harmless with a reason in spec.harmlessWrites";
@@ -128,8 +133,11 @@ pub fn evaluate(
     }
     let unguarded_count = unguarded.len();
     let unguarded: Vec<_> = unguarded.into_iter().take(MAX_UNGUARDED).collect();
-    plans.retain(|target, _| unguarded.contains(target));
+    let is_guess = lacks_writer(spec, &permissions.writers);
+    plans.retain(|target, _| unguarded.contains(target) && !is_guess);
+    let cause = permissions.writable.as_ref().err().map(|cause| shorten(cause, 300));
     let gaps = Gaps {
+        is_guess,
         unguarded,
         unguarded_count,
         plans,
@@ -141,7 +149,7 @@ pub fn evaluate(
     let coverage = with_fields!(Coverage {
         scope: shorten(&permissions.scope, 256),
         writers: permissions.writers.clone(),
-        not_checked: permissions.writable.as_ref().err().map(|cause| shorten(cause, 300)),
+        not_checked: cause.or_else(|| is_guess.then(|| GUESSED_WRITER.to_owned())),
         guarded: NameList::new(spec.guarded_entries().into_iter().chain(by_same_lock)),
         guarded_by_other_locks: NameList::new(by_other_locks),
         harmless: NameList::new(harmless),
@@ -150,6 +158,11 @@ pub fn evaluate(
         exempt: NameList::new(spec.exempt_entries().into_iter().chain(permissions.exempt.iter().cloned())),
     });
     (coverage, gaps)
+}
+
+/// Whether a declared writer is not among those whose permissions were read, so that they prove nothing.
+fn lacks_writer(spec: &WriteBoundarySpec, read: &[String]) -> bool {
+    spec.sql_tables().is_some_and(|sql| sql.writers.iter().any(|writer| !read.contains(writer)))
 }
 
 /// Whether an entry of `spec.harmlessWrites` matches the target or a parent, and gives a reason.

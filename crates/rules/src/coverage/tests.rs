@@ -224,6 +224,21 @@ fn table_coverage(spec: &WriteBoundarySpec, trigger: Option<&Guard>) -> Coverage
 }
 
 #[test]
+fn the_permissions_of_a_similar_role_never_count_as_coverage() {
+    let permissions: Permissions = Permissions {
+        scope: "s".into(),
+        writers: vec!["payrun".into()],
+        writable: Ok(Vec::new()),
+        exempt: Vec::new(),
+    };
+    for (declared, is_guess) in [("payrun", false), ("payrn", true)] {
+        let spec = shared("own", "x", &[declared], &[]);
+        let (coverage, gaps) = evaluate("shop", "b", &spec, &permissions, |_| Vec::new());
+        assert_eq!([limit_detail(&coverage).is_some(), gaps.is_guess], [is_guess; 2], "{declared}");
+    }
+}
+
+#[test]
 fn shared_table_is_guarded_and_its_other_writers_are_exempt() {
     let coverage = table_coverage(&shared("own", "x", &["app"], &["web"]), None);
     assert_eq!(

@@ -48,8 +48,8 @@ pub(super) fn uncovered(
     if !others.is_empty() {
         let next_step = REMEDY.to_owned() + &lockout(gaps, &others).unwrap_or_default();
         let omitted = gaps.unguarded_count - gaps.unguarded.len();
-        problems
-            .push(describe(&others, omitted, &next_step).with_fix(declare_harmless(boundary, gaps, &others)));
+        let fix = declare_harmless(boundary, gaps, &others).filter(|_| !gaps.is_guess);
+        problems.push(describe(&others, omitted, &next_step).with_fix(fix));
     }
     problems
 }
