@@ -223,11 +223,13 @@ fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timest
     let groups = group(entries, |entry| {
         entry.fix.spec.as_ref().or(entry.fix.json_patch.as_ref())?;
         let review = Review::of_spec(entry.fix);
-        Some((review, if review == Review::None { Vec::new() } else { spec_patch::field(entry.fix) }))
+        let field = if review == Review::None { Vec::new() } else { spec_patch::field(entry.fix) };
+        // Recreating the object would undo the patches of other decisions, so it precedes them.
+        Some((review != Review::None && field != ["lockRef"], review, field))
     });
     let mut lines = Vec::new();
     let mut object = declaration.map(|declaration| declaration.object.clone()).unwrap_or_default();
-    for ((own_review, _), chosen) in groups {
+    for ((_, own_review, _), chosen) in groups {
         let review = own_review.given_guesses(entries);
         lines.extend(review.comments(&chosen));
         let Some(declaration) = declaration else {
@@ -395,6 +397,18 @@ spec:
             );
             assert!(printed.contains("\nEND\necho ran\n"), "{printed}");
         }
+    }
+
+    #[test]
+    fn a_boundary_is_recreated_after_a_check_and_before_other_decisions() {
+        let correct = |path: &str, old: &str, caution: &'static str| {
+            Fix::correction(&[(path.to_owned(), old, "new")]).map(|fix| fix.with_caution(caution))
+        };
+        let fixes =
+            vec![correct("/spec/postgres/tables/0/name", "t", "a"), correct("/spec/lockRef/name", "b", "z")];
+        let text = render_fixes(None, fixes);
+        let position = |command: &str| text.find(&format!("check' || kubectl {command}")).expect(&text);
+        assert!(position("replace --force") < position("patch"), "{text}");
     }
 
     #[test]

@@ -16,6 +16,10 @@ use crate::{recorded, typos};
 /// A shorter suffix, as in `worker_1`, is part of the holder's name.
 const MIN_RANDOM_SUFFIX: usize = 8;
 
+/// The caution of a change of `spec.lockRef`.
+const RECREATES: &str = "An applied boundary is deleted and created again, so you need the permissions to create it. \
+                         If its lock was deleted rather than mistyped, the guard then refuses that lock's workers.";
+
 /// Lists a lock's problems, most urgent first. `inherited` are those of its boundaries. A verdict that does not
 /// meet the class always has one.
 pub fn of_lock(lock: &FencedLock, status: &FencedLockStatus, inherited: Vec<Problem>) -> Vec<Problem> {
@@ -112,11 +116,9 @@ pub fn mistyped_lock(lock: &str, boundary: &str, typed: &str) -> Problem {
         typos::hint(lock)
     );
     let fix = Fix::correction(&[("/spec/lockRef/name".to_owned(), typed, lock)]);
-    // Unless the names are similar, the other lock may have been deleted, and its guard may still be in use.
-    let is_typo = typos::nearest(typed, [lock]).is_some();
     let mut problem = Problem::new(reason::LOCK_NOT_FOUND, message);
     problem.boundary = Some(boundary.to_owned());
-    problem.with_fix(fix.map(|fix| if is_typo { fix } else { fix.with_caution(typos::GUESS) }))
+    problem.with_fix(fix.map(|fix| fix.with_caution(RECREATES)))
 }
 
 /// Describes an owner that may not work. It does not repeat a cause that is in `known`.

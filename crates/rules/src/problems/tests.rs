@@ -137,6 +137,7 @@ fn a_mistyped_lock_is_not_reported_as_a_missing_boundary() {
     let all = lock(&status, vec![mistyped_lock("tally", "db", "taly")]);
     assert_eq!(reasons(&all), ["LockNotFound"]);
     assert!(all[0].message.ends_with("Did you mean \"tally\"?"), "{all:?}");
+    assert!(all[0].fix.as_ref().unwrap().caution.is_some(), "the fix deletes the boundary");
 }
 
 #[test]
