@@ -4,7 +4,7 @@ use std::process::Command;
 
 use fencedlock::api::Verdict;
 use fencedlock_lab::{Lab, RunningOperator, lease::acquired_at};
-use fencedlock_test_servers::postgres::{Db, Server, sqlstate};
+use fencedlock_test_servers::postgres::{Db, Server, sqlstate, text};
 use fencedlock_testkit::{eventually, tools::tool};
 use serde_json::{Value, json};
 
@@ -152,10 +152,18 @@ async fn unedited_fixes_guard_a_forgotten_table_and_accept_nothing() {
     let fixes = format!("{status} --fixes");
 
     assert!(!shell.until_output(&status, "Did you mean \"pay\"?").await.contains(". BoundaryMissing"));
-    shell.run(&format!("{fixes} | sh"));
+    // The mistyped lock hides nothing, although the guard waits for it.
     shell.until_output(&status, "Did you mean \"public.payslips\"?").await;
     shell.until_output(&status, &format!("public.carts would refuse \"{web}\"")).await;
-    shell.run(&format!("{fixes} | sh"));
+    assert_eq!(
+        text(&db.admin, "select count(*)::text from pg_namespace where nspname = 'fencedlock'").await,
+        "0"
+    );
+    let script = shell.run_for_output(&fixes);
+    shell.run(&script);
+    let lock_ref = format!("kubectl get wb db -n {} -o jsonpath={{.spec.lockRef.name}}", lab.namespace);
+    assert_eq!(shell.run_for_output(&lock_ref), "pey");
+    shell.run(&script[script.find("kubectl replace --force").expect(&script)..]);
     let worker = db.session(&db.writer).await;
     for table in ["payslips", "sums"] {
         eventually("a guard", async || sqlstate(&worker, &format!("delete from {table}")).await == "FL001")
@@ -222,6 +230,10 @@ async fn each_setup_error_has_a_reason_of_its_own() {
     ] {
         replace_secret(&lab, key, &url);
         expect(reason, json!({})).await;
+        if key == "uri" {
+            let status = lab.fencedlock(&["status", "a"]);
+            assert!(status.contains("Did you mean \"uri\"? The store was not checked"), "{status}");
+        }
     }
     replace_secret(&lab, "url", &good);
     expect("RoleMissing", json!({"writerRoles": ["no_such_role"]})).await;

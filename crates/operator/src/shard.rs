@@ -40,6 +40,7 @@ use super::{
         guard_index::GuardIndex,
         guard_record::GuardRecord,
         ledgers::Ledgers,
+        previews::Previews,
         proofs::Proofs,
         renewals::Renewals,
         unclassified::Unclassified,
@@ -121,6 +122,8 @@ pub(super) struct ShardJobs {
     pub(super) coverage: CoverageChecks,
     /// The latest counts from the ledgers of external receivers.
     pub(super) ledgers: Ledgers,
+    /// What the stores of boundaries without a lock show.
+    pub(super) previews: Previews,
     /// Tasks that receive change notifications from backends.
     pub(super) boundary_watches: BoundaryWatches,
     pub(super) cleanups: Arc<Cleanups>,
@@ -180,6 +183,7 @@ impl Shard {
                 proofs: Arc::new(Proofs::new(Arc::clone(&config.backends))),
                 coverage: CoverageChecks::new(config.guards),
                 ledgers: Ledgers::default(),
+                previews: Previews::default(),
                 boundary_watches: BoundaryWatches::default(),
                 cleanups: config.cleanups,
             },
@@ -278,6 +282,7 @@ impl Shard {
         self.jobs.coverage.forget_all();
         self.jobs.boundary_watches.forget_all();
         self.jobs.ledgers.forget_all();
+        self.jobs.previews.forget_all();
         self.jobs.activations.forget_all();
         self.jobs.fence_reads.forget_all();
         self.writers.recent_writes.forget_all();
@@ -308,6 +313,7 @@ impl Shard {
         self.caches.failovers.deleted(key);
         self.jobs.coverage.forget(key);
         self.jobs.ledgers.forget(key);
+        self.jobs.previews.forget(key);
     }
 
     /// Drops what this process knows about a boundary's guard, and stops polling it.

@@ -243,7 +243,10 @@ pub(super) async fn boundaries(shard: Arc<Shard>) {
             shard
                 .lock_queue
                 .push_all(boundary.lock().map(|lock| key.sibling(lock)).iter().chain(&previous_lock));
-            if !is_known {
+            // A lock also reports the problems of a boundary that it lists, and whose `lockRef` is mistyped.
+            if !is_known
+                || boundary.lock().is_some_and(|lock| !shard.caches.locks.contains(&key.sibling(lock)))
+            {
                 requeue_locks_listing(&shard, &key);
             }
         }

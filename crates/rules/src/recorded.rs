@@ -178,7 +178,7 @@ pub fn may_still_refuse(status: &FencedLockStatus) -> bool {
 /// Adds the note on [`may_still_refuse`] to a problem. One that was read from a status may have it already.
 pub(crate) fn note_possible_refusal(problem: &mut Problem) {
     if !problem.message.contains(MAY_STILL_REFUSE) {
-        problem.message = format!("{}. {MAY_STILL_REFUSE}", problem.message);
+        problem.message = fencedlock_core::util::text::with_sentence(&problem.message, MAY_STILL_REFUSE);
     }
 }
 

@@ -16,6 +16,7 @@ mod identity;
 pub mod logins;
 pub mod manual_guard;
 pub(crate) mod permissions;
+pub mod preview;
 pub mod proof;
 mod public_roots;
 pub mod recent;

@@ -3,14 +3,17 @@
 //! One mistake can hide the next, as a mistyped key of a Secret hides the whole store. So a trial applies the fixes of
 //! the spec in memory, and looks again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use fencedlock_client::apiserver;
 use fencedlock_core::api::{
     Extended, FencedLock, Fix, Problem, ProblemExt, WriteBoundary, conditions::reason, named_lock,
 };
 use fencedlock_init::NamespacedName;
-use fencedlock_rules::{problems::predicted::Namespace, schema, spec_changes};
+use fencedlock_rules::{
+    problems::predicted::{Namespace, is_diagnosed},
+    schema, spec_changes,
+};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, Client,
@@ -22,7 +25,7 @@ use super::{
     gather,
     manifests::{BOUNDARY, LOCK, Manifest},
     secrets::{Address, Secrets},
-    store::{Stores, is_diagnosed},
+    store::Stores,
 };
 use crate::cli::{
     failure::Failure,
@@ -137,12 +140,13 @@ impl Trial<'_> {
             }
             None => gather::operator_of(self.client, namespace).await,
         };
-        let stores = Stores {
+        let mut stores = Stores {
             secrets: Secrets { client: self.client, manifests: self.manifests, namespace },
             address: self.address,
             operator: operator
                 .as_ref()
                 .map_or((DEFAULT_OPERATOR, DEFAULT_OPERATOR), |(home, account)| (home, account)),
+            previews: HashMap::new(),
         };
         let mut objects: BTreeMap<_, _> =
             given.iter().map(|(key, given)| (key.clone(), given.object.clone())).collect();
@@ -150,7 +154,7 @@ impl Trial<'_> {
         let mut passes = 0;
         loop {
             passes += 1;
-            let mut pass = self.look(&stores, given, &objects).await;
+            let mut pass = self.look(&mut stores, given, &objects).await;
             let next: Vec<_> = pass
                 .problems
                 .iter()
@@ -177,7 +181,7 @@ impl Trial<'_> {
 
     async fn look(
         &self,
-        stores: &Stores<'_>,
+        stores: &mut Stores<'_>,
         given: &BTreeMap<Key, Declaration>,
         objects: &BTreeMap<Key, Value>,
     ) -> Pass {

@@ -72,6 +72,11 @@ pub fn quote_holder(holder: &str) -> String {
     format!("{:?}", shorten(holder, 80))
 }
 
+/// Appends a sentence to a message, which ends without a full stop or with a question mark.
+pub fn with_sentence(message: &str, sentence: &str) -> String {
+    format!("{message}{} {sentence}", if message.ends_with('?') { "" } else { "." })
+}
+
 /// Formats a suffix such as ` (and 2 more)`. Empty if `count` is 0.
 pub fn and_more(count: usize) -> String {
     if count == 0 { String::new() } else { format!(" (and {count} more)") }

@@ -5,6 +5,7 @@ use fencedlock_core::api::{
     conditions::{boundary::GUARD_INSTALLED, find},
     kinds::BoundaryTypeExt,
 };
+use fencedlock_rules::{evidence::LockState, problems::predicted::is_diagnosed};
 
 /// Returns the reason to leave the boundary's store untouched, if any. `older_lock` is the lock that gets the
 /// epochs of a shared Lease.
@@ -33,6 +34,13 @@ pub(crate) fn postponement_reason(
          FencedLock {:?} {cause}. Fix the lock, or set spec.mode to Observe",
         spec.lock_ref.name
     ))
+}
+
+/// Whether the store of a postponed boundary is read for its other problems. A boundary with a fence has had its lock,
+/// so the name is no typo.
+pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
+    let has_fence = boundary.status.as_ref().is_some_and(|status| status.fence.is_some());
+    *lock == LockState::NotFound && is_diagnosed(boundary) && !has_fence
 }
 
 /// Whether the status shows that the guard of the current generation was installed.

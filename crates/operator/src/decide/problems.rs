@@ -7,7 +7,10 @@ use fencedlock_core::{
 use fencedlock_rules::{
     coverage::Gaps,
     problems,
-    problems::{BOUNDARY_BOUNDS, Checks},
+    problems::{
+        BOUNDARY_BOUNDS, Checks,
+        predicted::{StoreReading, note_unchecked_store},
+    },
     recorded_findings, refusals,
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
@@ -23,6 +26,8 @@ pub(crate) struct ProblemFacts {
     pub(crate) operator: Option<String>,
     /// If the boundary's lock does not exist, the locks of its namespace.
     pub(crate) other_locks: Vec<String>,
+    /// What the store shows, if the guard waits for a missing lock.
+    pub(crate) preview: Option<StoreReading>,
 }
 
 /// The problems that go with a boundary's next `status`. `next` has the recorded ones, and the time of the check.
@@ -34,7 +39,11 @@ pub(crate) fn of_boundary(
 ) -> Vec<Problem> {
     let boundary = observed.boundary;
     let lacks_results = !facts.has_result || observed.coverage.is_none() && status.coverage.is_some();
-    if lacks_results && !next.problems.is_empty() && boundary.status.as_ref() == Some(status) {
+    if lacks_results
+        && facts.preview.is_none()
+        && !next.problems.is_empty()
+        && boundary.status.as_ref() == Some(status)
+    {
         // The process that recorded them knew more.
         return next.problems.clone();
     }
@@ -48,10 +57,12 @@ pub(crate) fn of_boundary(
         other_locks: &facts.other_locks,
         operator: facts.operator.as_deref(),
     };
-    let problems = match seen {
-        Some(seen) => problems::of_boundary(boundary, status, &seen.findings, &checks),
-        None => problems::of_boundary(boundary, status, &recorded_findings::limits(status), &checks),
+    let mut problems = match (seen, &facts.preview) {
+        (Some(seen), _) => problems::of_boundary(boundary, status, &seen.findings, &checks),
+        (None, Some(preview)) => preview.problems(boundary, status, &checks, observed.now),
+        (None, None) => problems::of_boundary(boundary, status, &recorded_findings::limits(status), &checks),
     };
+    note_unchecked_store(boundary, &mut problems);
     dated(
         problems::bounded(problems, BOUNDARY_BOUNDS),
         next.checked_at.as_ref().map_or(observed.now, |time| time.0),

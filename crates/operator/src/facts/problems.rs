@@ -2,8 +2,13 @@
 
 use std::time::Duration;
 
-use fencedlock_core::api::{FencedLockStatus, Problem, conditions::reason};
-use fencedlock_rules::{SetupFault, evidence::LockState, problems, problems::LOCK_BOUNDS};
+use fencedlock_core::api::{FencedLockStatus, Problem, ProblemExt, WriteBoundary, conditions::reason};
+use fencedlock_rules::{
+    SetupFault,
+    evidence::LockState,
+    problems,
+    problems::{LOCK_BOUNDS, predicted::StoreReading},
+};
 use fencedlock_store::OperatorIdentity;
 
 use crate::{
@@ -25,11 +30,23 @@ pub(crate) async fn of_boundary(shard: &Shard, observed: &BoundarySnapshot<'_>) 
     let fault = observed.evidence.seen().and_then(|seen| seen.findings.unproven()?.0.fault);
     let needs_name = fault == Some(SetupFault::SecretForbidden);
     ProblemFacts {
+        preview: preview(shard, observed.boundary).await,
         other_locks: other_locks(shard, observed),
         has_result: shard.jobs.proofs.has_result(observed.boundary),
         gaps: shard.jobs.coverage.gaps(observed.boundary),
         operator: if needs_name { operator_name(shard).await.map(str::to_owned) } else { None },
     }
+}
+
+async fn preview(shard: &Shard, boundary: &WriteBoundary) -> Option<StoreReading> {
+    let preview = shard.jobs.previews.get(boundary)?;
+    let mut reading = StoreReading::default();
+    let outage = preview.add_to(&mut reading, boundary, |id| shard.jobs.coverage.guards.get(id));
+    reading.diagnosis.extend(outage.map(|error| Problem::new(reason::STORE_UNREACHABLE, error.to_string())));
+    if reading.faults.iter().any(|(fault, _)| *fault == SetupFault::SecretForbidden) {
+        reading.operator = operator_name(shard).await.map(str::to_owned);
+    }
+    Some(reading)
 }
 
 fn other_locks(shard: &Shard, observed: &BoundarySnapshot<'_>) -> Vec<String> {

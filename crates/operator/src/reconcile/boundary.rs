@@ -59,7 +59,7 @@ pub(crate) async fn reconcile(shard: &Arc<Shard>, key: &ObjectKey) -> RequeueAft
     let result = shard.run_reconcile(ReconcileKind::Boundary, key, Box::pin(attempt)).await;
     let requeue = result.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
     // Also after a failed write, because an examination may have to repair the guard.
-    let start = async { Ok(boundary.ok().and_then(|boundary| jobs.start(shard, key, &boundary.object))) };
+    let start = async { Ok(boundary.ok().and_then(|boundary| jobs.start(shard, key, &boundary))) };
     let started =
         run_isolated(format!("starting the jobs of {key}"), shard.settings.reconcile_timeout, start).await;
     let next_job = started.unwrap_or_else(|error| Some(after_error(shard, key, &error)));
@@ -161,6 +161,11 @@ fn collect<'a>(
     shard.caches.failovers.follow(extended, lock.map(|lock| lock.spec.epoch_floor));
     if is_valid && postponed.is_none() && unproven.is_none() {
         *jobs = PlannedJobs::collect(shard, key, extended, lock);
+    }
+    if is_valid && postponed.is_some() && installation::gets_preview(boundary, &lock_state) {
+        jobs.preview_due_in = Some(shard.jobs.previews.collect(boundary));
+    } else {
+        shard.jobs.previews.forget(key);
     }
     if let (Some(lock), Some(Some((read, _)))) = (lock, shard.jobs.proofs.unreported(key).fence)
         && decide::boundary::are_keys_rolled_back(boundary, lock, read)

@@ -1,5 +1,5 @@
-//! A boundary's background jobs: its polls, examinations, and reads of permissions and of a ledger. A reconcile collects
-//! their results first, and starts those that are due last.
+//! A boundary's background jobs: its polls, examinations, and reads of permissions, of a ledger and of a preview. A
+//! reconcile collects their results first, and starts those that are due last.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,7 +7,7 @@ use fencedlock_core::api::{
     Extended, FencedLock, WriteBoundary,
     kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
 };
-use fencedlock_store::{Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner};
+use fencedlock_store::{Backend, Change, ChangeCallback, ExamineRequest, MovedBy, Owner, preview::Preview};
 use k8s_openapi::jiff::Timestamp;
 
 use crate::{
@@ -31,6 +31,8 @@ pub(super) struct PlannedJobs {
     permissions: Option<NextRead>,
     /// The time until the ledger's next read, if the boundary has a ledger.
     pub(super) ledger_due_in: Option<Duration>,
+    /// The time until the next preview, if the boundary gets those instead of examinations.
+    pub(super) preview_due_in: Option<Duration>,
 }
 
 impl PlannedJobs {
@@ -56,7 +58,7 @@ impl PlannedJobs {
         let reader = reader.filter(|_| !boundary.spec.only_checks_transactions());
         let permissions =
             reader.map(|reader| shard.jobs.coverage.collect(boundary, reader, &shard.boundary_queue));
-        Self { examination: Some((backend, planned)), permissions, ledger_due_in: None }
+        Self { examination: Some((backend, planned)), permissions, ..Self::default() }
     }
 
     /// Whether a read of permissions is about to start.
@@ -69,8 +71,9 @@ impl PlannedJobs {
         self,
         shard: &Arc<Shard>,
         key: &ObjectKey,
-        boundary: &WriteBoundary,
+        extended: &Extended<WriteBoundary>,
     ) -> Option<Duration> {
+        let boundary = &extended.object;
         // Either may have changed during the write, and has then dropped the jobs' state.
         if !shard.is_leading() || !shard.caches.boundaries.contains(key) {
             return None;
@@ -92,7 +95,20 @@ impl PlannedJobs {
             shard.jobs.ledgers.start(boundary, shard.backends.count_ledger(boundary), timeout, queue);
             ledger = Some(timeout);
         }
-        [examination, permissions, ledger].into_iter().flatten().min().map(|wait| wait.saturating_add(MARGIN))
+        let mut preview = self.preview_due_in;
+        if preview == Some(Duration::ZERO) {
+            shard.jobs.previews.start(
+                boundary,
+                Preview::read(&*shard.backends, extended, None, timeout),
+                queue,
+            );
+            preview = None;
+        }
+        [examination, permissions, ledger, preview]
+            .into_iter()
+            .flatten()
+            .min()
+            .map(|wait| wait.saturating_add(MARGIN))
     }
 }
 

@@ -15,6 +15,7 @@ mod interner;
 pub(crate) mod ledgers;
 pub(crate) mod outages;
 mod periodic;
+pub(crate) mod previews;
 pub(crate) mod proofs;
 mod reachability;
 pub(crate) mod renewals;

@@ -2,11 +2,14 @@
 //!
 //! Start with [`Namespace`]. The steps that every new boundary goes through, such as mode Observe, are left out.
 
-use fencedlock_core::api::{
-    BoundaryVerdict, Coverage, Extended, FencedLock, Limit, LimitName, Problem, ProblemExt, WriteBoundary,
-    WriteBoundaryStatus,
-    conditions::{Truth, reason},
-    kinds::{FencedLockSpecExt, WriteBoundarySpecExt},
+use fencedlock_core::{
+    api::{
+        BoundaryVerdict, Coverage, Extended, FencedLock, Limit, LimitName, Problem, ProblemExt,
+        WriteBoundary, WriteBoundaryStatus,
+        conditions::{Truth, reason},
+        kinds::{BoundaryTypeExt, FencedLockSpecExt, WriteBoundarySpecExt},
+    },
+    util::text::with_sentence,
 };
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -47,6 +50,55 @@ pub struct StoreReading {
     pub operator: Option<String>,
 }
 
+/// Whether the boundary's backend has a diagnosis.
+pub fn is_diagnosed(boundary: &WriteBoundary) -> bool {
+    boundary.spec.type_.kind().is_outside_cluster && boundary.spec.guard_mode().is_some()
+}
+
+impl StoreReading {
+    /// Lists the problems of a boundary that has this `status` without an examination.
+    pub fn problems(
+        &self,
+        boundary: &WriteBoundary,
+        status: &WriteBoundaryStatus,
+        checks: &Checks<'_>,
+        now: Timestamp,
+    ) -> Vec<Problem> {
+        let (spec, operator) = (&boundary.spec, self.operator.as_deref());
+        let faults = self
+            .faults
+            .iter()
+            .filter_map(|(fault, cause)| setup::problem(boundary, (*fault, cause), operator));
+        let mut findings: Findings =
+            faults.chain(self.diagnosis.iter().cloned()).map(Finding::from).collect();
+        let (coverage, gaps) = self.coverage.as_ref().map(|(coverage, gaps)| (coverage, gaps)).unzip();
+        let uncovered = coverage.and_then(limit_detail);
+        findings.extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
+        findings.extend(transactions::limit(spec));
+        let limit = |(name, _)| Limit { name, detail: String::new(), accepted: is_accepted(spec, name, now) };
+        let status = WriteBoundaryStatus {
+            limits: findings.limits().map(limit).collect(),
+            coverage: coverage.cloned(),
+            ..status.clone()
+        };
+        of_boundary(boundary, &status, &findings, &Checks { is_examined: true, gaps, operator, ..*checks })
+    }
+}
+
+/// Adds to a status that the operator could not look past a Secret, where `fencedlock check --filename` can.
+pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) {
+    const NOTE: &str =
+        "The store was not checked: fencedlock check -f on the manifests lists its problems too";
+    let can_look_past = |problem: &&mut Problem| {
+        let has_correction = problem.fix.as_ref().is_some_and(|fix| fix.json_patch.is_some());
+        problem.reason == reason::SECRET_FORBIDDEN
+            || problem.reason == reason::SECRET_KEY_MISSING && has_correction
+    };
+    if let Some(problem) = problems.iter_mut().find(can_look_past).filter(|_| is_diagnosed(boundary)) {
+        problem.message = with_sentence(&problem.message, NOTE);
+    }
+}
+
 impl Namespace {
     pub fn lock(&self, name: &str) -> Option<&FencedLock> {
         self.locks.iter().find(|lock| lock.name_any() == name)
@@ -54,31 +106,12 @@ impl Namespace {
 
     /// The problems of one of its boundaries.
     pub fn of_boundary(&self, boundary: &Extended<WriteBoundary>, reading: &StoreReading) -> Vec<Problem> {
-        let (spec, operator) = (&boundary.spec, reading.operator.as_deref());
-        let faults = reading
-            .faults
-            .iter()
-            .filter_map(|(fault, cause)| setup::problem(boundary, (*fault, cause), operator));
-        let mut findings: Findings =
-            faults.chain(reading.diagnosis.iter().cloned()).map(Finding::from).collect();
-        let (coverage, gaps) = reading.coverage.as_ref().map(|(coverage, gaps)| (coverage, gaps)).unzip();
-        let uncovered = coverage.and_then(limit_detail);
-        findings.extend(uncovered.map(|detail| Finding::limit(LimitName::WritesNotCovered, detail)));
-        findings.extend(transactions::limit(spec));
-        let limit =
-            |(name, _)| Limit { name, detail: String::new(), accepted: is_accepted(spec, name, self.now) };
-        let status = WriteBoundaryStatus {
-            limits: findings.limits().map(limit).collect(),
-            coverage: coverage.cloned(),
-            ..WriteBoundaryStatus::default()
-        };
         let mut other_locks: Vec<_> = self.locks.iter().map(ResourceExt::name_any).collect();
-        if other_locks.contains(&spec.lock_ref.name) {
+        if other_locks.contains(&boundary.spec.lock_ref.name) {
             other_locks.clear();
         }
-        let checks =
-            Checks { is_examined: true, gaps, operator, other_locks: &other_locks, ..Checks::default() };
-        let mut problems = of_boundary(boundary, &status, &findings, &checks);
+        let checks = Checks { other_locks: &other_locks, ..Checks::default() };
+        let mut problems = reading.problems(boundary, &WriteBoundaryStatus::default(), &checks, self.now);
 
         let evaluation = self.evaluate(boundary);
         let is_fault = evaluation.verdict < BoundaryVerdict::RiskAccepted;

@@ -1,5 +1,5 @@
 use fencedlock_core::{
-    api::{FencedLock, Problem, ProblemExt, WriteBoundary, conditions::reason},
+    api::{FencedLock, Fix, FixExt, Problem, ProblemExt, WriteBoundary, conditions::reason},
     with_fields,
 };
 use serde_json::{Value, json};
@@ -138,6 +138,26 @@ fn a_mistyped_lock_is_not_reported_as_a_missing_boundary() {
     assert_eq!(reasons(&all), ["LockNotFound"]);
     assert!(all[0].message.ends_with("Did you mean \"tally\"?"), "{all:?}");
     assert!(all[0].fix.as_ref().unwrap().caution.is_some(), "the fix deletes the boundary");
+}
+
+#[test]
+fn a_secret_that_hides_the_store_says_so_and_names_the_check() {
+    let boundary = postgres("Enforce", &json!({}));
+    let correction = Fix::correction(&[("/spec/key".to_owned(), "url", "uri")]);
+    for (problem, start) in [
+        (
+            Problem::new(reason::SECRET_KEY_MISSING, "uri?").with_fix(correction),
+            Some("uri? The store was not"),
+        ),
+        (Problem::new(reason::SECRET_FORBIDDEN, "m"), Some("m. The store was not")),
+        (Problem::new(reason::SECRET_KEY_MISSING, "no key is similar"), None),
+    ] {
+        let mut problems = [problem];
+        predicted::note_unchecked_store(&boundary, &mut problems);
+        let message = &problems[0].message;
+        assert_eq!(message.contains("fencedlock check -f"), start.is_some(), "{message}");
+        assert!(message.starts_with(start.unwrap_or_default()), "{message}");
+    }
 }
 
 #[test]
