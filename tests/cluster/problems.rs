@@ -231,8 +231,8 @@ async fn each_setup_error_has_a_reason_of_its_own() {
         replace_secret(&lab, key, &url);
         expect(reason, json!({})).await;
         if key == "uri" {
-            let status = lab.fencedlock(&["status", "a"]);
-            assert!(status.contains("Did you mean \"uri\"? The store was not checked"), "{status}");
+            let note = "Did you mean \"uri\"? The store was not checked";
+            eventually(note, async || lab.fencedlock(&["status", "a"]).contains(note)).await;
         }
     }
     replace_secret(&lab, "url", &good);

@@ -1,4 +1,5 @@
 //! The problems that the operator would find once manifests are applied, for `fencedlock check --filename`.
+//! The operator uses [`StoreReading`] too, for a boundary that waits for its lock.
 //!
 //! Start with [`Namespace`]. The steps that every new boundary goes through, such as mode Observe, are left out.
 
