@@ -332,6 +332,25 @@ mod tests {
     }
 
     #[test]
+    fn only_one_condition_explains_that_no_boundary_is_registered() {
+        const REASON: &str = reason::NO_BOUNDARY_REGISTERED;
+        let evaluation = lock::LockEvaluation { reason: REASON, ..evaluation(Verdict::Unenforced) };
+        let (owner, fencing) = (owner(), Fencing::no(REASON, "other words"));
+        let (all, _) = lock(&facts(&evaluation, Rollout::Report, &owner, 1), &fencing, &[], at(0));
+        for type_ in
+            [on_lock::COMPLIANT, on_lock::BOUNDARY_REGISTERED, on_lock::BOUNDARY_ENFORCED, on_lock::FENCED]
+        {
+            let condition = find(&all, type_).unwrap();
+            let message = if type_ == on_lock::COMPLIANT { "m" } else { SEE_COMPLIANT };
+            assert_eq!(
+                [&*condition.status, &*condition.reason, &*condition.message],
+                ["False", REASON, message],
+                "{type_}"
+            );
+        }
+    }
+
+    #[test]
     fn blocking_rollout_stalls_after_sixty_seconds_per_generation() {
         let unenforced = evaluation(Verdict::Unenforced);
         let owner = owner();
