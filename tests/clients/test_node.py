@@ -29,9 +29,9 @@ def with_prisma(directory: Path) -> Path:
     return installed
 
 
-def run_tests(file: str, installed: Path, **variables: str) -> None:
+def run_tests(file: str, installed: Path, *options: str, **variables: str) -> str:
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("FENCEDLOCK_")}
-    run("node", "--no-deprecation", "--test-reporter=spec", file, cwd=installed, env=inherited | variables, timeout=TIMEOUT)
+    return run("node", "--no-deprecation", "--test-reporter=spec", *options, file, cwd=installed, env=inherited | variables, timeout=TIMEOUT)
 
 
 @pytest.mark.usefixtures("database")
@@ -63,6 +63,14 @@ def test_check_fences_a_transaction(request: pytest.FixtureRequest, directory: P
     extra = ["node-extra"] if "typeorm" in stack else []
     installed = with_prisma(directory) if "prisma" in stack else application(directory, "node-frameworks", *extra)
     run_tests("check.test.mjs", installed, DATABASE_URL=url, STACK=stack, GUARD=guard)
+
+
+@pytest.mark.usefixtures("checked_database")
+def test_no_stale_write_of_prisma_lands_under_traffic(directory: Path, postgres: Postgres) -> None:
+    """One scenario of the slow cases above. Prisma batches across requests, which no other stack does."""
+    only = "--test-name-pattern=under traffic"
+    report = run_tests("check.test.mjs", with_prisma(directory), only, DATABASE_URL=postgres.url("checked"), STACK="prisma", GUARD="checked")
+    assert "pass 1\n" in report
 
 
 @slow
