@@ -49,10 +49,10 @@ def old_worker(version: int, libraries: Libraries) -> tuple[object, ...]:
 def spring_boot(version: int, is_slow: bool) -> Language:
     name = f"boot{version}"
     command = functools.partial(spring_worker, version)
-    return Language(command, postgres=(name,), embedded=(f"{name}-h2",), with_copy=(name,), is_main=False, is_slow=is_slow)
+    return Language(command, postgres=(name,), embedded=(f"{name}-h2",), with_copy=(name,), can_attach=True, is_main=False, is_slow=is_slow)
 
 
 def old_java(version: int) -> Language:
     name = f"jdk{version}"
     command = functools.partial(old_worker, version)
-    return Language(command, postgres=(name,), mysql=(f"{name}-mariadb",), embedded=(f"{name}-h2",), with_copy=(name,), is_main=False, is_slow=True)
+    return Language(command, postgres=(name,), mysql=(f"{name}-mariadb",), embedded=(f"{name}-h2",), with_copy=(name,), can_attach=True, is_main=False, is_slow=True)

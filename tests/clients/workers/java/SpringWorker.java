@@ -53,7 +53,7 @@ import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.util.ClassUtils;
 
-/** The worker with the starter. Each session is an application context, and further words of {@code open} are lines of its application.yaml. */
+/** The worker with the starter. Each {@code open} starts an application context, and its further words are lines of its application.yaml. */
 public final class SpringWorker extends Worker {
     private static final String LOCK = "test/report";
 
@@ -167,7 +167,7 @@ public final class SpringWorker extends Worker {
         String note;
     }
 
-    private final AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
+    private AnnotationConfigApplicationContext context;
     private TransactionStatus managed;
 
     public static void main(String[] args) throws IOException {
@@ -176,6 +176,7 @@ public final class SpringWorker extends Worker {
 
     @Override
     void open(String jdbcUrl, int poolSize, List<String> options) throws IOException {
+        context = new AnnotationConfigApplicationContext();
         var sources = context.getEnvironment().getPropertySources();
         var yaml = new ByteArrayResource(String.join("\n", options).getBytes(StandardCharsets.UTF_8));
         new YamlPropertySourceLoader().load("options", yaml).forEach(sources::addLast);
@@ -207,6 +208,12 @@ public final class SpringWorker extends Worker {
         resources.push(context);
         dataSource = context.getBeanProvider(DataSource.class).getIfUnique(() -> context.getBean("dataSource", DataSource.class));
         fences = context.getBeanProvider(Fences.class).getIfAvailable();
+    }
+
+    @Override
+    void attach(Worker opened) {
+        super.attach(opened);
+        context = ((SpringWorker) opened).context;
     }
 
     @Override

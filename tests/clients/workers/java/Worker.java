@@ -170,6 +170,12 @@ public class Worker {
         fences = new Fences(dataSource);
     }
 
+    /** Uses the pool of another session, which closes it. */
+    void attach(Worker opened) {
+        dataSource = opened.dataSource;
+        fences = opened.fences;
+    }
+
     Object command(String[] words) throws Exception {
         switch (words[0]) {
             case "open":
@@ -178,8 +184,7 @@ public class Worker {
                 lastOpened = this;
                 return url.startsWith("jdbc:h2") ? execute("create table items (run varchar(64), note varchar(64))") : null;
             case "attach":
-                dataSource = lastOpened.dataSource;
-                fences = lastOpened.fences;
+                attach(lastOpened);
                 return null;
             case "case":
                 Cases.run(words[6], words[7], url(words), words[4]);
