@@ -55,4 +55,5 @@ def spring_boot(version: int, is_slow: bool) -> Language:
 def old_java(version: int) -> Language:
     name = f"jdk{version}"
     command = functools.partial(old_worker, version)
-    return Language(command, postgres=(name,), mysql=(f"{name}-mariadb",), embedded=(f"{name}-h2",), with_copy=(name,), can_attach=True, is_main=False, is_slow=True)
+    mysql, embedded = (f"{name}-mariadb",), (f"{name}-h2",)
+    return Language(command, postgres=(name,), mysql=mysql, embedded=embedded, with_copy=(name,), can_attach=True, is_main=False, is_slow=True)
