@@ -215,7 +215,7 @@ def is_write(statement: str) -> bool:
 def sqlstate(error: BaseException | None) -> str | None:
     """The SQLSTATE of an error, or of the driver's error that a framework has wrapped in it."""
     while error is not None:
-        match error.args if type(error).__module__.startswith(("pymysql", "MySQLdb")) else ():
+        match error.args if type(error).__module__.startswith(("pymysql", "MySQLdb", "asyncmy")) else ():
             case (int(number), str()) if number in _MYSQL_STATES:
                 return _MYSQL_STATES[number]
             # MariaDB's snapshot isolation: the fence has moved since the transaction began.

@@ -4,6 +4,7 @@
     fences = fencedlock.mysql.fences(lambda: fencedlock.mysql.install(pymysql.connect(...)))
 """
 
+import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, TypeVar
@@ -14,7 +15,7 @@ from ._fences import Fences, Query
 from ._mysql_session import Session
 from ._setting import Fencing
 
-__all__ = ["fences", "install"]
+__all__ = ["async_fences", "fences", "install"]
 
 T = TypeVar("T")
 
@@ -49,3 +50,12 @@ def fences(connect: Callable[[], AbstractContextManager[Any]], *, fencing: Fenci
     `fencing` applies unless FENCEDLOCK_FENCING is set.
     """
     return Fences(_queries(connect), lambda: fencing, is_mysql=True)
+
+
+def async_fences(connect: Callable[[], AbstractContextManager[Any]], *, fencing: Fencing | None = None) -> Fences:
+    """`fences` for `async with`, as with aiomysql and `acheck`.
+
+    Its calls run in threads, because a take may wait for a transaction that only this event loop can end.
+    """
+    query = _queries(connect)
+    return Fences(lambda statement, parameters: asyncio.to_thread(query, statement, parameters), lambda: fencing, is_mysql=True)

@@ -1,8 +1,10 @@
 """`check` with connections that the library does not see."""
 
+import asyncio
 import unittest
 from contextlib import closing, nullcontext
 
+import aiomysql
 import asyncpg
 import fencedlock.mysql
 import fencedlock.psycopg
@@ -10,7 +12,7 @@ import pg8000.dbapi
 import pymysql
 from fencedlock import FencingError, LostOwnership, StaleSnapshot
 from fencedlock.testing import lose_ownership
-from guarded import DATABASE, IS_CHECKED, LOCK, PORT, URL, Guarded, on_another_thread
+from guarded import DATABASE, IS_CHECKED, LOCK, MYSQL_LOGIN, PORT, URL, Guarded, on_another_thread
 
 
 class Check(Guarded):
@@ -141,6 +143,34 @@ class WithoutWork(Guarded, unittest.IsolatedAsyncioTestCase):
         fences = fencedlock.psycopg.fences(lambda: self.connect(cursor_factory=fencedlock.psycopg.Cursor), fencing="off")
         with fences.hold("test/none", "", nullcontext()) as hold:
             self.assertEqual(hold.check(self.fail, lambda: "result"), "result")
+
+
+class CheckWithAiomysql(Guarded, unittest.IsolatedAsyncioTestCase):
+    is_mysql = True
+
+    async def test_a_take_lets_the_event_loop_end_the_transaction_that_it_waits_for(self) -> None:
+        fences = fencedlock.mysql.async_fences(lambda: fencedlock.mysql.install(self.connect()))
+        login = dict(MYSQL_LOGIN)
+        database = await aiomysql.connect(db=login.pop("database"), **login)
+        self.addCleanup(database.close)
+        execute = (await database.cursor()).execute
+
+        async def hold_once() -> fencedlock.Hold:
+            async with fences.hold(LOCK, self.key, nullcontext()) as hold:
+                return hold
+
+        former = await hold_once()
+        await former.acheck(execute, lambda: execute(self.insert("owner")))
+        take = asyncio.create_task(hold_once())
+        while not self.query("show global status where variable_name = 'Innodb_row_lock_current_waits' and value > 0"):
+            await asyncio.wait([take], timeout=0.01)
+            self.assertFalse(take.done())
+        await database.commit()
+        await take
+        with self.assertRaises(LostOwnership):
+            await former.acheck(execute, lambda: execute(self.insert("stale")))
+        await database.commit()
+        self.assertEqual(self.rows(), [("owner", former.claim)])
 
 
 unittest.main()
