@@ -329,9 +329,16 @@ fn audit_and_init_give_one_answer_on_fencing() {
             "MongoDB has no guard",
             false,
         ),
+        (with("a.py", python, "requirements.txt", "aiomysql"), "a.py:1", "yes MySQL", "fence", true),
+        (with("a.py", python, "requirements.txt", "pg8000"), "a.py:1", "yes Postgres", "fence", true),
         (
-            with("a.py", python, "requirements.txt", "aiomysql"),
-            "a.py:1",
+            with(
+                "A.java",
+                "redisson.getLock(\"a\");",
+                "pom.xml",
+                "<artifactId>r2dbc-postgresql</artifactId>",
+            ),
+            "A.java:1",
             "no driver",
             "no worker library serves",
             true,

@@ -16,7 +16,7 @@ pub(super) fn usual(framework: Option<Framework>, dialect: &Dialect) -> &'static
             &["shedlock", "INT_LOCK", "flyway_schema_history", "DATABASECHANGELOG", "DATABASECHANGELOGLOCK"]
         }
         Some(Framework::Go) => &["schema_migrations", "goose_db_version"],
-        Some(Framework::Rails) => &["schema_migrations", "ar_internal_metadata"],
+        Some(Framework::Rails | Framework::Ruby) => &["schema_migrations", "ar_internal_metadata"],
         Some(Framework::Node) => {
             &["knex_migrations", "knex_migrations_lock", "SequelizeMeta", "pgmigrations"]
         }

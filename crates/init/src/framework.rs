@@ -15,6 +15,8 @@ pub(super) enum Framework {
     Java,
     Go,
     Rails,
+    /// With Sequel or a plain driver, whose statements the gem does not see.
+    Ruby,
     Node,
     Rust,
 }
@@ -34,12 +36,17 @@ type Line = (&'static str, &'static str);
 const IMPORTS: &str = "With the imports of @file@";
 const AT_CALL: &str = "Instead of acquiring and releasing the lock of @place@";
 const AT_START: &str = "Once, where the application connects to the database";
+const WITH_CHECK: &str =
+    "Instead of acquiring and releasing the lock of @place@. Only the writes of this transaction are fenced";
+const IN_TRANSACTION: &str = "In the hold, first in each transaction. Commit after it, and roll back if it fails. \
+                              Only the writes of such a transaction are fenced";
 const PYTHON_PACKAGE: Line = ("In the Python requirements", "CLONE/clients/python");
 const PYTHON_HOLD: Line = (AT_CALL, r#"with fences.hold("@lock@", KEY, LOCK):"#);
 const GO_MODULE: Line =
     ("In go.mod, before go mod tidy", "replace fencedlock.dev/clients/go => CLONE/clients/go");
 const NODE_FENCES: &str = "const fences = fencedlock.fences(db);";
 const PRISMA: &str = "prisma";
+const DRIZZLE: &str = "drizzle-orm";
 
 impl Framework {
     /// Returns `None` if no worker library serves the language with this database.
@@ -56,7 +63,12 @@ impl Framework {
                     .map_or(Self::Java, |_| Self::SpringBoot),
             ),
             Language::Go => Some(Self::Go),
-            Language::Ruby => Some(Self::Rails),
+            Language::Ruby => {
+                let has = |words: &[&'static str]| first_mentioned(source, words).is_some();
+                let is_plain =
+                    has(&["\"pg\"", "'pg'", "mysql2"]) && !has(&["rails", "activerecord", "active_record"]);
+                Some(if has(&["sequel"]) || is_plain { Self::Ruby } else { Self::Rails })
+            }
             Language::JavaScript | Language::TypeScript => Some(Self::Node),
             Language::Rust => Some(Self::Rust),
             Language::CSharp | Language::Php | Language::Sql | Language::Xml => None,
@@ -100,11 +112,8 @@ impl Framework {
                 go_lines(source, database),
                 "your lock, not yet acquired: fencedlock.LockFuncs(lock, unlock), from fencedlock.dev/clients/go",
             ),
-            Self::Rails => (
-                vec![
-                    ("In the Gemfile", r#"gem "fencedlock", path: "CLONE/clients/ruby""#),
-                    (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) { WORK }"#),
-                ],
+            Self::Rails | Self::Ruby => (
+                ruby_lines(self, source),
                 "a lambda that runs a block under your lock, such as ->(&work) { redlock.lock!(name, 30_000, &work) }",
             ),
             Self::Node => (
@@ -112,23 +121,9 @@ impl Framework {
                 "a function that acquires your lock, such as () => redlock.acquire([name], 30_000), or for a lock \
                  that takes a callback { around: (run) => redlock.using([name], 30_000, run) }",
             ),
-            Self::Rust => (
-                vec![
-                    (
-                        "In Cargo.toml",
-                        r#"fencedlock = { path = "CLONE", default-features = false, features = ["postgres"] }"#,
-                    ),
-                    (
-                        "Instead of acquiring the lock of @place@",
-                        r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#,
-                    ),
-                    (
-                        "To begin each transaction under the lock",
-                        "let transaction = fence.transaction(&mut db).await?;",
-                    ),
-                ],
-                "your lock, not yet acquired, with the trait fencedlock::postgres::Lock",
-            ),
+            Self::Rust => {
+                (rust_lines(source), "your lock, not yet acquired, with the trait fencedlock::postgres::Lock")
+            }
         };
         // The braces around the variable parts of a name are not code in any of the languages.
         let named = match &source.name {
@@ -145,6 +140,19 @@ impl Framework {
                 ),
             ),
             ("LOCK", lock_object.to_owned()),
+            (
+                "EXECUTE",
+                "a function that runs SQL in that transaction, such as cursor.execute, or exec_driver_sql of \
+                 SQLAlchemy's connection"
+                    .to_owned(),
+            ),
+            (
+                "RUN",
+                "a function that runs a statement with one parameter in that transaction, such as \
+                 |sql, claims| sqlx::query(sql).bind(claims).execute(&mut *transaction)"
+                    .to_owned(),
+            ),
+            ("SQLSTATE", "a function that returns the code of the driver's error, if it has one".to_owned()),
             ("WORK", "the code under the lock, including its reads".to_owned()),
         ];
         let used = meanings.iter().filter(|(word, _)| lines.iter().any(|(_, line)| line.contains(word)));
@@ -168,6 +176,9 @@ fn first_mentioned(source: &SourceLock, words: &[&'static str]) -> Option<&'stat
 }
 
 fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseType) -> Vec<Line> {
+    if let Some(lines) = python_check_lines(source, database).filter(|_| framework != Framework::Django) {
+        return lines;
+    }
     let driver = first_mentioned(source, &["asyncpg", "psycopg2", "psycopg"]);
     let set_up: &[Line] = match (framework, database) {
         (Framework::Django, _) => {
@@ -214,6 +225,107 @@ fn python_lines(framework: Framework, source: &SourceLock, database: DatabaseTyp
         ],
     };
     [&[PYTHON_PACKAGE], set_up, &[PYTHON_HOLD]].concat()
+}
+
+/// The lines for a driver whose statements the library does not see. A supported one then takes the fence.
+fn python_check_lines(source: &SourceLock, database: DatabaseType) -> Option<Vec<Line>> {
+    const REQUIREMENT: &str = "Also there, for the library's own connections";
+    const HOLD: Line = (AT_CALL, r#"with fences.hold("@lock@", KEY, LOCK) as hold:"#);
+    const CHECK: Line = (IN_TRANSACTION, "hold.check(EXECUTE, lambda: WORK)");
+    const PYMYSQL: [Line; 3] =
+        [PYTHON_PACKAGE, (REQUIREMENT, "PyMySQL"), ("With the imports", "import pymysql, fencedlock.mysql")];
+    const WITH_LOGIN: &str = "Once, with the host, user, password and database of the application in login";
+    // The supported drivers come last, because a file that names both kinds may write through either.
+    let drivers: &[&'static str] = match database {
+        DatabaseType::Postgres => &["pg8000", "asyncpg", "psycopg"],
+        DatabaseType::MySql => {
+            &["aiomysql", "asyncmy", "mysql.connector", "mysql-connector", "pymysql", "mysqldb"]
+        }
+    };
+    let own: [Line; 3] = match first_mentioned(source, drivers)? {
+        "pg8000" => {
+            return Some(vec![
+                PYTHON_PACKAGE,
+                (REQUIREMENT, "psycopg[binary]"),
+                ("With the imports", "import psycopg, fencedlock.psycopg"),
+                (
+                    AT_START,
+                    "fences = fencedlock.psycopg.fences(lambda: psycopg.connect(url, cursor_factory=fencedlock.psycopg.Cursor))",
+                ),
+                HOLD,
+                CHECK,
+            ]);
+        }
+        "aiomysql" | "asyncmy" => [
+            (
+                WITH_LOGIN,
+                "fences = fencedlock.mysql.async_fences(lambda: fencedlock.mysql.install(pymysql.connect(**login)))",
+            ),
+            (AT_CALL, r#"async with fences.hold("@lock@", KEY, LOCK) as hold:"#),
+            (IN_TRANSACTION, "await hold.acheck(EXECUTE, lambda: WORK)"),
+        ],
+        "mysql.connector" | "mysql-connector" => [
+            (
+                WITH_LOGIN,
+                "fences = fencedlock.mysql.fences(lambda: fencedlock.mysql.install(pymysql.connect(**login)))",
+            ),
+            HOLD,
+            CHECK,
+        ],
+        _ => return None,
+    };
+    Some([PYMYSQL, own].concat())
+}
+
+fn ruby_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
+    const GEM: Line = ("In the Gemfile", r#"gem "fencedlock", path: "CLONE/clients/ruby""#);
+    const CONNECT: Line = (
+        "Once, with the same database and user, unless Active Record is connected already. The hold takes the fence through it",
+        r#"require "fencedlock"; ActiveRecord::Base.establish_connection(url)"#,
+    );
+    if framework == Framework::Rails {
+        return vec![GEM, (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) { WORK }"#)];
+    }
+    if first_mentioned(source, &["sequel"]).is_some() {
+        let hold = r#"Fencedlock.hold("@lock@", KEY, LOCK) { |hold| DB.transaction { hold.check(DB.method(:run)) { WORK } } }"#;
+        return vec![GEM, CONNECT, (WITH_CHECK, hold)];
+    }
+    vec![
+        GEM,
+        CONNECT,
+        (AT_CALL, r#"Fencedlock.hold("@lock@", KEY, LOCK) do |hold|"#),
+        (IN_TRANSACTION, "hold.check(connection.method(:query)) { WORK }"),
+    ]
+}
+
+fn rust_lines(source: &SourceLock) -> Vec<Line> {
+    const CRATE: Line = (
+        "In Cargo.toml",
+        r#"fencedlock = { path = "CLONE", default-features = false, features = ["postgres"] }"#,
+    );
+    const HOLD: &str =
+        r#"let fence = fencedlock::postgres::Fence::hold(&mut db, "@lock@", KEY, &mut LOCK).await?;"#;
+    match first_mentioned(source, &["sqlx", "diesel", "sea-orm", "sea_orm", "tokio_postgres"]) {
+        None | Some("tokio_postgres") => vec![
+            CRATE,
+            ("Instead of acquiring the lock of @place@", HOLD),
+            (
+                "To begin each transaction under the lock",
+                "let transaction = fence.transaction(&mut db).await?;",
+            ),
+        ],
+        Some(_) => vec![
+            CRATE,
+            (
+                "Instead of acquiring the lock of @place@. db is a Client of tokio-postgres, with the same database and user",
+                HOLD,
+            ),
+            (
+                "First in each transaction under the lock. Only the writes of such a transaction are fenced",
+                "fence.check(RUN, SQLSTATE).await?;",
+            ),
+        ],
+    }
 }
 
 fn java_lines(framework: Framework, source: &SourceLock) -> Vec<Line> {
@@ -326,13 +438,23 @@ fn go_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
 fn node_driver(source: &SourceLock) -> Option<&'static str> {
     first_mentioned(
         source,
-        &[PRISMA, "knex", "sequelize", "typeorm", "\"pg\"", "'pg'", "\"postgres\"", "'postgres'"],
+        &[
+            PRISMA,
+            DRIZZLE,
+            "kysely",
+            "knex",
+            "sequelize",
+            "typeorm",
+            "\"pg\"",
+            "'pg'",
+            "\"postgres\"",
+            "'postgres'",
+        ],
     )
 }
 
-/// Only the queries of node-postgres are fenced automatically. Other drivers need `check` in each transaction.
+/// Only node-postgres and the frameworks that are tested on it are fenced automatically. The others need `check`.
 fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
-    const WITH_CHECK: &str = "Instead of acquiring and releasing the lock of @place@. Only the writes of this transaction are fenced";
     const FRAMEWORK: Line =
         ("Once, with your Knex or Sequelize instance, or TypeORM's DataSource", NODE_FENCES);
     let (set_up, hold) = match (database, node_driver(source)) {
@@ -346,6 +468,23 @@ fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
                 r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => prisma.$transaction((tx) => check((sql) => tx.$executeRawUnsafe(sql), async () => { WORK })));"#,
             ),
         ),
+        (_, Some(DRIZZLE)) => (
+            (
+                "Once, with a Drizzle database that has a pool",
+                "const fences = fencedlock.fences(db.$client);",
+            ),
+            (
+                WITH_CHECK,
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction((tx) => check((text) => tx.execute(text), async () => { WORK })));"#,
+            ),
+        ),
+        (_, Some("kysely")) => (
+            ("Once, with the pool of Kysely's dialect", "const fences = fencedlock.fences(pool);"),
+            (
+                "Instead of acquiring and releasing the lock of @place@, with sql from kysely. Only the writes of this transaction are fenced",
+                r#"await fences.hold("@lock@", KEY, LOCK, ({ check }) => db.transaction().execute((trx) => check((text) => sql.raw(text).execute(trx), async () => { WORK })));"#,
+            ),
+        ),
         (DatabaseType::Postgres, Some("\"postgres\"" | "'postgres'")) => (
             ("Once, with your instance of postgres.js", "const fences = fencedlock.fences(sql);"),
             (
@@ -354,7 +493,10 @@ fn node_lines(source: &SourceLock, database: DatabaseType) -> Vec<Line> {
             ),
         ),
         (DatabaseType::Postgres, _) => (
-            ("Once, with your pg.Pool, Knex or Sequelize instance, or TypeORM's DataSource", NODE_FENCES),
+            (
+                "Once, with your pg.Pool, Knex or Sequelize instance, or TypeORM's DataSource. Any other library also needs check in each transaction",
+                NODE_FENCES,
+            ),
             (AT_CALL, r#"await fences.hold("@lock@", KEY, LOCK, async () => { WORK });"#),
         ),
         (DatabaseType::MySql, Some("knex")) => (

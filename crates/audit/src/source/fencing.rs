@@ -91,7 +91,8 @@ impl StoreClients {
                 }
                 ("Prisma", "Prisma without @prisma/adapter-pg, which needs Prisma 7.10 and PostgreSQL")
             }
-            Some(_) if self.has(Client::OtherDriver) && !self.has(Client::SupportedDriver) => {
+            // Java's `check` cannot wait for R2DBC. Those of Python and Rust serve their other drivers.
+            Some(Language::Java) if self.has(Client::OtherDriver) && !self.has(Client::SupportedDriver) => {
                 ("driver", "this database driver")
             }
             Some(_) => return None,
