@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages of the worker libraries into a directory. Go has none: its module is the folder clients/go.
 #
-# usage: SOURCE_DATE_EPOCH=SECONDS hack/dist-libraries.sh DIRECTORY
+# usage: [HOMEPAGE=…] SOURCE_DATE_EPOCH=SECONDS hack/dist-libraries.sh DIRECTORY
 set -euo pipefail
 out=$(realpath "${1:?usage: hack/dist-libraries.sh DIRECTORY}")
 cd "$(dirname "$0")/.."
@@ -14,6 +14,8 @@ trap 'rm -rf "$work"' EXIT
 umask 022
 git ls-files -z --cached --others --exclude-standard clients | tar --create --null --files-from - --mode=a+rX,u+w,go-w | tar --extract --directory "$work"
 cd "$work/clients"
+# A package does not contain the files of the repository that its README links to.
+[ -z "$HOMEPAGE" ] || sed -i "s|](\.\./\.\./|]($HOMEPAGE/blob/v$version/|g" ./*/README.md
 
 pack_python() {
   python3 -m venv "$work/venv"

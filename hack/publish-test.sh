@@ -298,6 +298,9 @@ use_go() {
 }
 elsewhere() { cd "$(mktemp -d -p "$work")" && "$@"; }
 expect 0 'a claim$' elsewhere use_go
+node_readme() { tar --extract --to-stdout --file "$dist/fencedlock-$version-node.tgz" package/README.md; }
+expect 0 "\($HOMEPAGE/blob/v$version/docs/application.md\)" node_readme
+is "the relative links in a packaged README" "" "$(node_readme | grep -F '](../')"
 expect 2 'LIBRARY must be' make publish-library LIBRARY=cobol
 expect 2 'USER:PASSWORD' upload java token
 for library in clients/*/; do
