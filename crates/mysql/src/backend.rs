@@ -305,6 +305,10 @@ impl Backend for MySql {
         Some(Arc::clone(&self.poller).follow(context, self.poll_period, on_change, on_poll).boxed())
     }
 
+    fn timeout_error(&self, timeout: Duration) -> StoreError {
+        self.context.server.tenant.timeout_error(timeout)
+    }
+
     fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
         self.context.server.replication.after(since)
     }

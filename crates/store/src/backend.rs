@@ -1,6 +1,10 @@
 //! The [`Backend`] trait, which each type of boundary implements.
 
-use std::{fmt, sync::Arc, time::Instant};
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use fencedlock_core::{
     api::{BoundarySpecAdditions, FencedLock, Ledger, Problem, WriteBoundary},
@@ -163,6 +167,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
         request: &'a ExamineRequest,
         urgency: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>>;
+
+    /// The error of a call that has exceeded the caller's timeout: the store's outage, if a poll has found one.
+    fn timeout_error(&self, timeout: Duration) -> StoreError {
+        StoreError::TimedOut(timeout)
+    }
 
     /// Whether [`Backend::diagnose`] can show more than an examination that ended early with this fault.
     fn can_diagnose(&self, fault: Option<SetupFault>) -> bool {

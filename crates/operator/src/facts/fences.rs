@@ -15,7 +15,7 @@ use crate::{
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{FenceRead, Shard},
     state::{
-        background::{JobEvent, JobFailure, JobProgress, with_timeout},
+        background::{JobEvent, JobFailure, JobProgress},
         outages::StoreId,
     },
 };
@@ -145,7 +145,9 @@ pub(crate) fn forget_fences(shard: &Shard, entries: &[BoundaryEntry]) {
 async fn observe(backend: Arc<dyn Backend>, timeout: Duration) -> Result<FenceRead, JobFailure> {
     let read = backend.queue_fence_read().await?;
     let started = Instant::now();
-    Ok((started, with_timeout(timeout, read).await?))
+    let observation =
+        tokio::time::timeout(timeout, read).await.map_err(|_| backend.timeout_error(timeout))??;
+    Ok((started, observation))
 }
 
 /// Requeues a lock. If its job has made progress, it goes first, so that takeovers in progress end before others begin.

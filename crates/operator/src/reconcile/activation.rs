@@ -18,7 +18,7 @@ use crate::{
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{Shard, activation_id},
     state::{
-        background::{JobEvent, JobFailure, JobProgress, with_timeout},
+        background::{JobEvent, JobFailure, JobProgress},
         outages::StoreId,
     },
 };
@@ -101,8 +101,10 @@ pub(crate) fn activate(
         }
         let started = Instant::now();
         let is_withdrawn = proofs.hold_withdrawal(&boundary_key, timeout) && is_withdrawal_stored;
-        let handover = with_timeout(timeout, backend.activate(&owner, is_withdrawn))
+        let handover = tokio::time::timeout(timeout, backend.activate(&owner, is_withdrawn))
             .await
+            .unwrap_or_else(|_| Err(backend.timeout_error(timeout)))
+            .map_err(JobFailure::from)
             .inspect_err(|_| proofs.activation_failed(&boundary_key))?;
         let outcome = match handover {
             Handover::Finished(outcome) => outcome,

@@ -340,6 +340,10 @@ impl Backend for Conditional {
         Some(self.database.follow(self.polled(), on_change, on_poll))
     }
 
+    fn timeout_error(&self, timeout: Duration) -> StoreError {
+        self.database.pool.tenant.timeout_error(timeout)
+    }
+
     fn replication_after(&self, since: std::time::Instant) -> Vec<(std::time::Instant, Replication)> {
         self.database.poller.replication.after(since)
     }

@@ -131,7 +131,7 @@ impl Pool {
         let config = ConnectionConfig::read(&self.tenant.access).await?;
         self.tenant.locate(&config.address()).await;
         let started = Instant::now();
-        let session = opened.insert(config.with_generic_plans().connect_promptly().await?);
+        let session = opened.insert(config.with_generic_plans().connect_to_examine().await?);
         let ping_timeout = started.elapsed().max(MIN_PING_TIMEOUT);
         self.tenant.identify(&session.server_id);
         Ok(Arc::new(Primary { config, identity: Arc::clone(&session.identity), ping_timeout }))

@@ -24,10 +24,8 @@ use super::{
 };
 
 const DEFAULT_PORT: u16 = 5432;
-/// The timeout for establishing a connection. The driver applies it to each host, and not to the login.
+/// The timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The further time that a login gets. With one host, the sum is below the timeout of a poll or a takeover.
-const LOGIN_TIME: Duration = Duration::from_secs(2);
 
 /// The errors with which a server rejects the role or the database, as opposed to being full or starting up.
 const LOGIN_REJECTED: [SqlState; 4] = [
@@ -261,16 +259,6 @@ impl ConnectionConfig {
         Ok(session)
     }
 
-    /// Like [`Self::connect_to_examine`], but a server that hangs is reported as unreachable. The caller's own timeout
-    /// could not tell it from a slow operation.
-    pub(crate) async fn connect_promptly(&self) -> Result<Session, ExamineError> {
-        let hosts = u32::try_from(self.addresses().len()).unwrap_or(u32::MAX);
-        let limit = CONNECT_TIMEOUT * hosts + LOGIN_TIME;
-        tokio::time::timeout(limit, self.connect_to_examine())
-            .await
-            .map_err(|_| StoreError::no_login(limit))?
-    }
-
     fn pooler_error(&self, evidence: &str) -> StoreError {
         let field = self.field;
         let servers = self.servers();
@@ -403,14 +391,6 @@ mod tests {
         assert!(
             options("postgres://u@db/app").ends_with("-c default_transaction_isolation=read\\ committed")
         );
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_server_that_never_answers_a_login_is_an_outage() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("postgresql://operator@{}/shop?sslmode=disable", listener.local_addr().unwrap());
-        let error = config_for(&url, None).unwrap().connect_promptly().await.map(drop).unwrap_err();
-        assert!(error.inner().is_outage(), "{error}");
     }
 
     #[tokio::test]

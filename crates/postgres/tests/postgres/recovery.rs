@@ -296,3 +296,16 @@ async fn the_last_refusal_comes_with_the_time_of_a_crash() {
     server.command("crash");
     assert!(crashed_at().await > before);
 }
+
+/// Only the caller's timeout limits a login, because users can raise that.
+#[tokio::test]
+async fn a_fence_is_read_although_logins_are_slower_than_a_poll_allows() {
+    let server = Server::start("slow", &[]);
+    let db = Db::on(&server).await;
+    let boundary = db.fenced(1, "a").await;
+    for sql in ["alter system set pre_auth_delay = 9", "select pg_reload_conf()"] {
+        db.admin.batch_execute(sql).await.unwrap();
+    }
+    until(&db.admin, "select current_setting('pre_auth_delay')", "9s").await;
+    assert_eq!(boundary.observe().await.unwrap().fence.unwrap().epoch.get(), 1);
+}

@@ -147,6 +147,11 @@ impl Tenant {
         self.outage.borrow().clone()
     }
 
+    /// Implements [`Backend::timeout_error`](crate::Backend::timeout_error).
+    pub fn timeout_error(&self, timeout: Duration) -> StoreError {
+        self.outage().unwrap_or(StoreError::TimedOut(timeout))
+    }
+
     /// Records the `host:port` that an operation is about to connect to. Host names with one IP address have one scheduler.
     pub async fn locate(&self, address: &str) {
         if self.location.lock().address.as_deref() == Some(address) {

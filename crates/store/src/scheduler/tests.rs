@@ -225,6 +225,15 @@ async fn only_an_outage_of_its_own_settings_ends_the_wait_of_an_operation() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_timeout_is_an_outage_only_while_the_checks_cannot_log_in() {
+    let (tenants, limit) = (tenants(1), Duration::from_secs(10));
+    for (check, is_outage) in [(Some(StoreError::TimedOut(limit)), true), (None, false)] {
+        tenants[0].record_check(check.as_ref());
+        assert_eq!(tenants[0].timeout_error(limit).is_outage(), is_outage, "{check:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_waits_until_the_last_queued_examination_starts_but_not_for_long() {
     let tenants = tenants(1);
     for (count, expected) in [(1, 0), (3, 59), (100, 2_000)] {

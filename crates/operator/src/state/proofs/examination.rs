@@ -8,8 +8,7 @@ use fencedlock_core::{
 };
 use fencedlock_rules::{SetupFault, claims, claims::Claims, counts_reset::CountsReset, finding::Finding};
 use fencedlock_store::{
-    Backend, Examination, ExamineError, ExamineRequest, StoreError, Urgency, proof::OtherGuard,
-    weak_map::WeakMap,
+    Backend, Examination, ExamineError, ExamineRequest, Urgency, proof::OtherGuard, weak_map::WeakMap,
 };
 use k8s_openapi::jiff::Timestamp;
 use tokio::{sync::Semaphore, time::Instant};
@@ -106,7 +105,7 @@ impl Runner {
         }
         let started = Instant::now();
         let result = tokio::time::timeout(timeout, report).await;
-        let mut report = match result.unwrap_or_else(|_| Err(StoreError::TimedOut(timeout).into())) {
+        let mut report = match result.unwrap_or_else(|_| Err(backend.timeout_error(timeout).into())) {
             Ok(report) => report,
             Err(error) => {
                 let voids_proof = matches!(error, ExamineError::VoidsProof(_));
