@@ -67,6 +67,8 @@ impl<R> JobProgress<R> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StoreState {
     Answers,
+    /// It answers, but other work keeps it from processing this job for now.
+    Busy,
     /// It cannot be reached or logged in to, so the jobs of its other boundaries fail too.
     Down,
     /// The job may only have waited, in a queue or for another client.
@@ -124,7 +126,8 @@ impl From<StoreError> for JobFailure {
         let store = match &error {
             error if error.is_outage() => StoreState::Down,
             StoreError::TimedOut(_) => StoreState::Unknown,
-            _ => StoreState::Answers,
+            StoreError::Unreachable(_) => StoreState::Busy,
+            StoreError::Refused(_) => StoreState::Answers,
         };
         Self { store, fault: error.fault(), ..error.to_string().into() }
     }
@@ -193,8 +196,10 @@ impl<T, R: Clone> Job<T, R> {
                 }
                 let wait = match cause.store {
                     StoreState::Down if awaits_store => MAX_OUTAGE_WAIT,
-                    // If its store was down after all, the job must notice as soon that it is back.
-                    StoreState::Unknown => backoff_after(self.attempts, max_outage_backoff),
+                    // These end without a user's help, which the job must notice as soon as the end of an outage.
+                    StoreState::Unknown | StoreState::Busy => {
+                        backoff_after(self.attempts, max_outage_backoff)
+                    }
                     StoreState::Down | StoreState::Answers => backoff_after(self.attempts, MAX_BACKOFF),
                 };
                 JobState::Failed { cause, retry_at: Instant::now() + wait }
@@ -316,7 +321,8 @@ where
             let Some(result) = result else { return };
             let failure = result.as_ref().err();
             let event = if failure.is_some() { JobEvent::Failed } else { JobEvent::Succeeded };
-            let has_answered = failure.is_none_or(|failure| failure.store == StoreState::Answers);
+            let has_answered =
+                failure.is_none_or(|failure| matches!(failure.store, StoreState::Answers | StoreState::Busy));
             let outage = store.zip(
                 failure.filter(|failure| failure.store == StoreState::Down).map(|failure| failure.fault),
             );
@@ -618,6 +624,15 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_takeover_soon_notices_that_its_store_is_no_longer_busy() {
+        let locks = Locks::failing(1, StoreError::busy("migrating"));
+        sleep(MINUTE).await;
+        *locks.error.lock() = None;
+        sleep(MAX_TAKEOVER_BACKOFF + MIN_BACKOFF).await;
+        assert!(locks.is_done(0));
+    }
+
     #[test]
     fn only_a_failure_of_the_store_itself_is_an_outage() {
         for (error, expected) in [
@@ -625,7 +640,7 @@ mod tests {
             (StoreError::no_login(MINUTE), StoreState::Down),
             (StoreError::setup(SetupFault::LoginFailed, "a"), StoreState::Down),
             (StoreError::setup(SetupFault::TableMissing, "a"), StoreState::Answers),
-            (StoreError::busy("a"), StoreState::Answers),
+            (StoreError::busy("a"), StoreState::Busy),
             (StoreError::TimedOut(MINUTE), StoreState::Unknown),
         ] {
             assert_eq!(JobFailure::from(error.clone()).store, expected, "{error}");
