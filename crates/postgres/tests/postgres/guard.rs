@@ -520,3 +520,14 @@ async fn an_application_cannot_pass_its_writes_off_as_probes() {
         assert_eq!(examine(&boundary).await.refused, Some(1), "{mode:?}");
     }
 }
+
+#[tokio::test]
+async fn mode_observe_counts_a_write_without_searching_for_an_operator() {
+    let db = Db::new().await;
+    let boundary = db.boundary(GuardMode::Observe);
+    examine(&boundary).await;
+    db.admin.batch_execute("revoke select on pg_catalog.pg_proc from public").await.unwrap();
+    assert_eq!(sqlstate(&db.session(&db.writer).await, "delete from t").await, "ok");
+    db.admin.batch_execute("grant select on pg_catalog.pg_proc to public").await.unwrap();
+    assert_eq!(examine(&boundary).await.refused, Some(1));
+}
