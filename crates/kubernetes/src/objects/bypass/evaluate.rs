@@ -183,14 +183,15 @@ impl<'a> BypassAudit<'a> {
 
     /// The ways for a worker to get a trusted account's token that are not sure to work: a Secret may not store
     /// one, and a fenced account can start a pod only while it owns the lock. Most controllers have such
-    /// permissions, so the accounts that every cluster has are left out, like those that the user exempted.
+    /// permissions, so the accounts of a new cluster are left out, like those that the user exempted.
     fn access_of_workers(&self, holders: &Holders<'a>) -> Vec<(&'a Subject, String)> {
         let Self { rbac, context, exempt, .. } = *self;
         let mut namespaces: BTreeSet<&'a str> = BTreeSet::new();
         for (&subject, holder) in holders {
             let mut exemptions = exempt.iter().chain(&context.cluster_exemptions);
             let is_exempt = exemptions.any(|exemption| is_named(exemption, subject));
-            if holder.is_trusted && !is_exempt && !self.is_built_in(subject) {
+            let is_default = self.is_built_in(subject) || platform::is_preinstalled(subject);
+            if holder.is_trusted && !is_exempt && !is_default {
                 namespaces.extend(subject.accounts().and_then(|(namespace, _)| namespace));
             }
         }

@@ -55,6 +55,13 @@ const INSTALLATIONS: [Installation; 5] = [
         ],
     },
 ];
+/// The privileged ServiceAccounts of every kind or k3s cluster. Neither stores their tokens in Secrets.
+const PREINSTALLED: [&str; 4] = [
+    "system:serviceaccount:local-path-storage:local-path-provisioner-service-account",
+    "system:serviceaccount:kube-system:local-path-provisioner-service-account",
+    "system:serviceaccount:kube-system:helm-traefik",
+    "system:serviceaccount:kube-system:helm-traefik-crd",
+];
 /// The groups of all users who have logged in, and of all who have not.
 const PUBLIC_GROUPS: [&str; 3] =
     ["system:authenticated*", "system:serviceaccounts", "system:unauthenticated"];
@@ -77,6 +84,11 @@ pub(crate) fn is_component(subject: &Subject, admins: &BTreeSet<Subject>) -> boo
         (Subject::User(name), None) => !is_public(subject) && USERS.iter().any(|user| matches(user, name)),
         (Subject::Group(name), None) => !is_public(subject) && matches(GROUPS, name),
     }
+}
+
+/// Whether kind or k3s installs this account by default.
+pub(super) fn is_preinstalled(subject: &Subject) -> bool {
+    matches!(subject, Subject::User(name) if PREINSTALLED.contains(&name.as_str()))
 }
 
 /// Whether a namespace belongs to the cluster or to its GitOps tool, so that its RoleBindings are no tenant's.

@@ -275,6 +275,8 @@ const TRUSTED_NAMESPACES: [(&str, &str); 6] = [
 #[test]
 fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
     for (platform, namespace) in TRUSTED_NAMESPACES {
+        // For their preinstalled accounts, only a way that is sure to work counts.
+        let counts_all = !matches!(platform, "k3s" | "kubeadm");
         for (rule, is_certain) in [
             ("create pods", true),
             ("patch deployments apps", true),
@@ -291,18 +293,33 @@ fn a_worker_that_can_get_a_trusted_accounts_token_is_reported() {
             };
             let [(account, _), objects @ ..] = audit(namespace);
             let limits: Vec<_> = account.iter().map(Finding::limit_name).collect();
-            assert_eq!(limits, [Some(LimitName::OtherIdentitiesNotFenced)], "{namespace}: {rule}");
+            let expected = counts_all.then_some(Some(LimitName::OtherIdentitiesNotFenced));
+            assert_eq!(limits, expected.as_slice(), "{namespace}: {rule}");
             for (findings, _) in objects {
-                let finding =
-                    about(&findings, "shop/worker").unwrap_or_else(|| panic!("{namespace}: {rule}"));
-                assert!(finding.is_bypass() && finding.fix.is_none(), "{finding:?}");
-                assert_eq!(finding.is_writer_bypass(), is_certain, "{finding:?}");
+                let finding = about(&findings, "shop/worker");
+                assert!(finding.is_none_or(|found| found.is_bypass() && found.fix.is_none()), "{finding:?}");
+                let expected = (is_certain || counts_all).then_some(is_certain);
+                assert_eq!(finding.map(Finding::is_writer_bypass), expected, "{namespace}: {rule}");
             }
             for (findings, _) in audit("elsewhere") {
                 assert!(
                     findings.iter().all(|finding| finding.message.contains("argocd-server may")),
                     "{findings:?}"
                 );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_controller_may_read_all_secrets_of_a_new_cluster_until_it_gets_another_administrator() {
+    for platform in ["kubeadm", "k3s"] {
+        for admin in [None, Some(Binding::admin("kube-system/admin-user"))] {
+            let expected = usize::from(admin.is_some());
+            let reader = Binding::extra("shop/worker", "get,list,watch secrets");
+            for (findings, _) in audits(&cluster(platform, admin.into_iter().chain([reader])), "shop/worker")
+            {
+                assert_eq!(findings.len(), expected, "{platform}: {findings:?}");
             }
         }
     }
