@@ -37,4 +37,5 @@ spec:
   lockRef: {name: web-controller}
   type: ServiceAccount
   mode: Enforce
+  deletionPolicy: Open
   serviceAccount: {name: web-controller}

@@ -24,6 +24,7 @@ spec:
     name: report
   type: Postgres
   mode: Enforce
+  deletionPolicy: Open
   proof:
     interval: 10s
   postgres:

@@ -22,6 +22,9 @@ left() {
 for name in rights writers; do
   hack/demo/render.sh "$name" | diff -u "hack/demo/$name.yaml" - || fail "hack/demo/$name.yaml is out of date: run make generate"
 done
+for file in hack/demo/*.yaml; do
+  [ "$(grep -c '^kind: WriteBoundary' "$file")" = "$(grep -c '^  deletionPolicy:' "$file")" ] || fail "a boundary in $file sets no deletionPolicy"
+done
 hack/demo/first.sh > "$tmp/out0" 2>&1 || fail "the demo's first part failed"
 grep -Eq 'report-writer +CorrectnessCritical +Unenforced' "$tmp/out0" || fail "the demo did not begin with its verdicts"
 
