@@ -9,6 +9,9 @@ use crate::spec_changes::pointer;
 /// The caution of a correction.
 pub const GUESS: &str = "This is the nearest existing name. Check that it is the one that you meant.";
 
+/// The caution of the other statements and changes of the spec, while their object has a [guess](is_guess).
+pub const ASSUMES_GUESS: &str = "This assumes that each mistyped name was meant to be the nearest one. Run it together with their corrections.";
+
 /// The similarity from which a name counts as a typo of another: one of three characters may differ.
 const MIN_SIMILARITY: f64 = 0.6;
 
@@ -43,6 +46,13 @@ pub fn nearest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Opt
 /// The sentence to append to a message.
 pub fn hint(nearest: &str) -> String {
     format!(". Did you mean {nearest:?}?")
+}
+
+/// Whether a problem's fix corrects a name that no other evidence confirms. The other problems of its object were
+/// found as if that guess were right.
+pub fn is_guess(problem: &Problem) -> bool {
+    let names = [reason::TABLE_MISSING, reason::ROLE_MISSING, reason::SECRET_KEY_MISSING];
+    names.contains(&problem.reason.as_str()) && problem.fix.as_ref().is_some_and(|fix| fix.caution.is_some())
 }
 
 /// A problem for each declared table that does not exist, and resembles an undeclared one.

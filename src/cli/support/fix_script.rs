@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 
 use fencedlock_core::{
-    api::{Fix, Problem, conditions::reason},
+    api::{Fix, Problem},
     util::text::{printable, shell_quoted},
 };
-use fencedlock_rules::spec_changes::{difference, extend};
+use fencedlock_rules::{
+    spec_changes::{difference, extend},
+    typos,
+};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -17,8 +20,6 @@ use super::spec_patch::{self, yaml};
 
 /// A grant that fails must stop the patch that needs it. An interactive shell would exit too.
 const STOP_AT_ERRORS: &str = "case $- in *i*) ;; *) set -e ;; esac";
-
-const ASSUMES_GUESS: &str = "This assumes that each mistyped name was meant to be the nearest one. Run it together with their corrections.";
 
 /// An object that fixes may change.
 pub(crate) struct Declaration {
@@ -53,14 +54,10 @@ impl<'a> Review<'a> {
         if fix.caution.is_some() && fix.sql.is_some() { Self::Risk } else { Self::of(fix) }
     }
 
-    /// An object's problems were found as if each guessed name were right. While one is unconfirmed, no fix of that
-    /// object is plainly safe.
+    /// While an object has a guessed name, none of its fixes is plainly safe.
     fn given_guesses(self, of_object: &[Entry<'_>]) -> Self {
-        let is_guess = |entry: &Entry<'_>| {
-            let names = [reason::TABLE_MISSING, reason::ROLE_MISSING, reason::SECRET_KEY_MISSING];
-            entry.fix.caution.is_some() && names.contains(&entry.problem.reason.as_str())
-        };
-        if self == Self::None && of_object.iter().any(is_guess) { Self::Caution(ASSUMES_GUESS) } else { self }
+        let has_guess = of_object.iter().any(|entry| typos::is_guess(entry.problem));
+        if self == Self::None && has_guess { Self::Caution(typos::ASSUMES_GUESS) } else { self }
     }
 
     const fn prefix(self) -> &'static str {

@@ -5,6 +5,7 @@ use fencedlock_core::{
     api::{Fix, Problem},
     util::text::age,
 };
+use fencedlock_rules::typos;
 use k8s_openapi::jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -24,7 +25,7 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     let needs_patch =
         fixes.any(|fix| fix.spec.is_some() || fix.json_patch.is_some() || fix.helm_values.is_some());
     html! {
-        @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, now)) } } }
+        @if !problems.is_empty() { ul.problems { @for problem in problems { (item(problem, problems, now)) } } }
         @if let Some(finding) = finding {
             @match &finding.excused {
                 Some(FindingExemption::Suppressed { reason, until }) => {
@@ -43,21 +44,26 @@ pub(super) fn render(view: &LockView<'_>, now: Timestamp) -> Markup {
     }
 }
 
-fn item(problem: &Problem, now: Timestamp) -> Markup {
+fn item(problem: &Problem, all: &[Problem], now: Timestamp) -> Markup {
+    let has_guess = all.iter().any(|other| other.boundary == problem.boundary && typos::is_guess(other));
     html! {
         li class=[is_expected(&problem.reason).then_some("expected")] {
             b { (text(&problem.reason)) }
             @if let Some(boundary) = &problem.boundary { " at " (isolated(boundary)) }
             @if let Some(at) = &problem.checked_at { " " small { "checked " (age(at.0, now)) " ago" } }
             p dir="auto" { (text(&problem.message)) }
-            @if let Some(fix) = &problem.fix { (describe(fix)) }
+            @if let Some(fix) = &problem.fix { (describe(fix, has_guess)) }
         }
     }
 }
 
-/// Renders a fix. If it needs a decision, each line has a prefix that disables it.
-fn describe(fix: &Fix) -> Markup {
-    let needs_edit = fix.accepts_risk || fix.caution.is_some();
+/// Renders a fix. If it needs a decision, each line has a prefix that disables it. `has_guess` says whether its
+/// object has a guessed name.
+fn describe(fix: &Fix, has_guess: bool) -> Markup {
+    let depends_on_names = fix.sql.is_some() || fix.spec.is_some() || fix.json_patch.is_some();
+    let assumes_guess = has_guess && depends_on_names && !fix.accepts_risk;
+    let caution = fix.caution.as_deref().or_else(|| assumes_guess.then_some(typos::ASSUMES_GUESS));
+    let needs_edit = fix.accepts_risk || caution.is_some();
     let disabled = |prefix: &'static str| if needs_edit { prefix } else { "" };
     let scripts = [("Run this SQL", "-- ", &fix.sql), ("Run", "echo Skipped || ", &fix.command)];
     let spec_label = if fix.caution.is_some() && fix.sql.is_some() {
@@ -73,7 +79,7 @@ fn describe(fix: &Fix) -> Markup {
     html! {
         @if needs_edit {
             p.risk {
-                @if let Some(caution) = &fix.caution {
+                @if let Some(caution) = caution {
                     "Check first: " (isolated(caution))
                 } @else {
                     "This fix accepts a risk instead of removing it."

@@ -485,6 +485,19 @@ fn a_fix_that_needs_a_decision_is_disabled() {
     }
 }
 
+#[test]
+fn a_fix_that_assumes_a_guessed_name_is_disabled() {
+    for (boundary, is_disabled) in [("db", true), ("other", false)] {
+        let correction = json!({"jsonPatch": "[]", "caution": "a guess", "acceptsRisk": true});
+        let page = page_with_problems(&json!([
+            {"reason": "RoleMissing", "message": HOSTILE_TEXT, "boundary": boundary, "fix": correction},
+            {"reason": "PrivilegeMissing", "message": "m", "boundary": "db", "fix": {"sql": "GRANT;"}},
+        ]));
+        assert_eq!(page.contains("Check first: <bdi>This assumes"), is_disabled, "{page}");
+        assert_eq!(page.contains("<code>-- GRANT;<"), is_disabled, "{page}");
+    }
+}
+
 /// The page of an `Enforced` lock with three false conditions.
 fn page_with_problems(problems: &serde_json::Value) -> String {
     let failed = |type_: &str| {
