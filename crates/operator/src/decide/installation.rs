@@ -1,9 +1,12 @@
 //! Prevents a guard from starting to enforce while its lock can have no owner: it would refuse every writer.
 
-use fencedlock_core::api::{
-    FencedLock, WriteBoundary,
-    conditions::{boundary::GUARD_INSTALLED, find},
-    kinds::BoundaryTypeExt,
+use fencedlock_core::{
+    api::{
+        FencedLock, Problem, WriteBoundary,
+        conditions::{boundary::GUARD_INSTALLED, find, reason},
+        kinds::BoundaryTypeExt,
+    },
+    util::text::with_sentence,
 };
 use fencedlock_rules::{evidence::LockState, problems::predicted::is_diagnosed};
 
@@ -43,6 +46,16 @@ pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
     *lock == LockState::NotFound && is_diagnosed(boundary) && !has_fence
 }
 
+/// Adds to the problem of a missing lock that it hides the others, if the boundary's type has no preview.
+pub(crate) fn note_hidden_problems(boundary: &WriteBoundary, problem: &mut Problem) {
+    const NOTE: &str =
+        "Until the boundary has its lock, its permissions, bypasses and coverage are not checked";
+    let is_unchecked = || !is_diagnosed(boundary) && postponement_reason(boundary, None, None).is_some();
+    if problem.reason == reason::LOCK_NOT_FOUND && is_unchecked() {
+        problem.message = with_sentence(&problem.message, NOTE);
+    }
+}
+
 /// Whether the status shows that the guard of the current generation was installed.
 fn is_installed(boundary: &WriteBoundary) -> bool {
     let Some(status) = &boundary.status else { return false };
@@ -52,4 +65,29 @@ fn is_installed(boundary: &WriteBoundary) -> bool {
         .is_some_and(|condition| condition.status == "True" && condition.observed_generation == generation)
         || status.proof.as_ref().is_some_and(|proof| proof.generation == generation)
         || status.fence.as_ref().is_some_and(|fence| fence.generation == generation)
+}
+
+#[cfg(test)]
+mod tests {
+    use fencedlock_core::api::ProblemExt;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_missing_lock_says_that_it_hides_other_problems_only_where_it_does() {
+        for (type_, mode, cause, has_note) in [
+            ("Kubernetes", "Enforce", reason::LOCK_NOT_FOUND, true),
+            ("ServiceAccount", "Enforce", reason::LOCK_NOT_FOUND, true),
+            ("ServiceAccount", "Enforce", reason::PLACEHOLDER_FOUND, false),
+            ("ServiceAccount", "Observe", reason::LOCK_NOT_FOUND, false),
+            ("Redis", "Enforce", reason::LOCK_NOT_FOUND, false),
+        ] {
+            let spec = json!({"lockRef": {"name": "a"}, "type": type_, "mode": mode});
+            let boundary = WriteBoundary::new("b", serde_json::from_value(spec).unwrap());
+            let mut problem = Problem::new(cause, "m");
+            note_hidden_problems(&boundary, &mut problem);
+            assert_eq!(problem.message.starts_with("m. Until"), has_note, "{type_} {mode} {cause}");
+        }
+    }
 }

@@ -15,7 +15,7 @@ use fencedlock_rules::{
 };
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 
-use super::boundary::BoundarySnapshot;
+use super::{boundary::BoundarySnapshot, installation::note_hidden_problems};
 
 /// What the problems depend on, besides the boundary's snapshot.
 pub(crate) struct ProblemFacts {
@@ -63,6 +63,9 @@ pub(crate) fn of_boundary(
         (None, None) => problems::of_boundary(boundary, status, &recorded_findings::limits(status), &checks),
     };
     note_unchecked_store(boundary, &mut problems);
+    for problem in &mut problems {
+        note_hidden_problems(boundary, problem);
+    }
     dated(
         problems::bounded(problems, BOUNDARY_BOUNDS),
         next.checked_at.as_ref().map_or(observed.now, |time| time.0),

@@ -15,6 +15,7 @@ use crate::{
     decide::{
         BoundaryEntry, BoundaryEntryState, LockSnapshot,
         boundary::BoundarySnapshot,
+        installation::note_hidden_problems,
         problems::{ProblemFacts, dated},
     },
     objects::key::{ObjectKey, key_of},
@@ -68,11 +69,14 @@ fn of_mistyped_lock(shard: &Shard, key: &ObjectKey, entry: &BoundaryEntry) -> Ve
     if shard.caches.locks.contains(&key.sibling(typed)) {
         return Vec::new();
     }
+    let mut mistyped = problems::mistyped_lock(key.name(), &entry.name, typed);
     let recorded = shard.caches.boundaries.get(&key.sibling(&entry.name)).and_then(|cached| {
-        Some(problems::current(cached.object.as_ref().ok()?, &cached.additions.status.problems))
+        let boundary = cached.object.as_ref().ok()?;
+        note_hidden_problems(boundary, &mut mistyped);
+        Some(problems::current(boundary, &cached.additions.status.problems))
     });
     let others = recorded.into_iter().flatten().filter(|problem| problem.reason != reason::LOCK_NOT_FOUND);
-    [problems::mistyped_lock(key.name(), &entry.name, typed)].into_iter().chain(others).collect()
+    [mistyped].into_iter().chain(others).collect()
 }
 
 /// The problems that go with a lock's next `status`.
