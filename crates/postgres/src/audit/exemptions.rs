@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use fencedlock_core::{
     api::{Fix, FixExt, PostgresBoundary, Problem, ProblemExt, REASON_TO_WRITE, conditions::reason},
-    util::text::{and_more, plural},
+    util::text::{and_more, examples, plural},
 };
 use fencedlock_rules::finding::Finding;
 use fencedlock_store::{StoreError, write_access, write_access::WriteAccess};
@@ -15,6 +15,9 @@ use super::{
     members::{self, Members},
 };
 use crate::Session;
+
+/// The bytes that the names of logins may take in a note.
+const MAX_NAMES: usize = 120;
 
 /// The exempt roles of a boundary, as the database has them now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +76,9 @@ impl Exemptions {
         let mut unknown = self.unknown();
         let unknown = unknown.next().map(|role| describe_unknown(role, &and_more(unknown.count())));
         let logins = (!self.with_members.is_empty()).then(|| {
-            format!("exemptMembersOf exempts {} (status.exemptLogins)", plural(self.logins().len(), "login"))
+            let names: Vec<_> = self.logins().iter().map(|login| format!("{login:?}")).collect();
+            let (count, names) = (plural(names.len(), "login"), examples(&names, names.len(), MAX_NAMES));
+            format!("exemptMembersOf exempts {count}{}{names}", if names.is_empty() { "" } else { ": " })
         });
         unknown.into_iter().chain(logins).collect()
     }
@@ -124,4 +129,19 @@ fn describe_unknown(role: &str, others: &str) -> String {
         "spec.postgres.exemptRoles: there is no role {role:?}{others}, and names are not patterns: correct the name, \
          or exempt a common parent role and list it in exemptMembersOf"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_note_names_the_exempt_logins() {
+        for (logins, expected) in [(&[][..], "0 logins"), (&["v1", "v2"][..], "2 logins: \"v1\", \"v2\"")] {
+            let members =
+                Members { logins: logins.iter().copied().map(str::to_owned).collect(), ..Members::default() };
+            let exemptions = Exemptions { with_members: vec![members], ..Exemptions::default() };
+            assert_eq!(exemptions.notes(), [format!("exemptMembersOf exempts {expected}")]);
+        }
+    }
 }
