@@ -222,7 +222,8 @@ fn patches(declaration: Option<&Declaration>, entries: &[Entry<'_>], now: Timest
         let review = Review::of_spec(entry.fix);
         let field = if review == Review::None { Vec::new() } else { spec_patch::field(entry.fix) };
         // Recreating the object would undo the patches of other decisions, so it precedes them.
-        Some((review != Review::None && field != ["lockRef"], review, field))
+        let recreates = field.first().is_some_and(|name| name == "lockRef");
+        Some((review != Review::None && !recreates, review, field))
     });
     let mut lines = Vec::new();
     let mut object = declaration.map(|declaration| declaration.object.clone()).unwrap_or_default();
