@@ -35,7 +35,7 @@ impl SourceText<'_> {
     /// The value that is assigned to the name that ends at `end`, with or without a type.
     pub(super) fn assigned_value(&self, end: usize) -> Option<Range<usize>> {
         static ASSIGNMENT: LazyRegex = LazyLock::new(|| {
-            compile(r"\A(?:, \w+ :?| *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]+)? *=[^=>~]")
+            compile(r"\A(?:, \w+ :?| *:| *\|\|| *\?\?|[?!]?: *[\w.<>\[\]&' |?]+| +[\w.*]*\w)? *=[^=>~]")
         });
         let found = ASSIGNMENT.as_ref()?.find(&self.bare[end..self.bare.len().min(end + 128)])?;
         Some(self.expression(end + found.end() - 1)).filter(|value| !value.is_empty())

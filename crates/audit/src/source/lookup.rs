@@ -1,6 +1,6 @@
 //! Finds the declaration that a name refers to, in its function, its class, its file or another file.
 
-use std::ops::Range;
+use std::{ops::Range, sync::LazyLock};
 
 use fencedlock_catalog::systems::Language;
 use fencedlock_core::util::text::normalized;
@@ -12,13 +12,12 @@ use super::{
     label::MAX_OCCURRENCES,
     lexer::{SourceText, is_word},
     names,
+    syntax::{LazyRegex, compile},
     template::has_identifier,
 };
 
 /// The maximum number of other files that are searched for a declaration.
 pub(super) const MAX_FILES: usize = 200;
-
-const SELF: [&str; 6] = ["self", "Self", "this", "cls", "static", "class"];
 
 /// A variable, field or constant as it is written, such as `self.key` or `Keys.ORDER`.
 pub(super) struct Reference<'a> {
@@ -34,7 +33,7 @@ impl<'a> Reference<'a> {
         let mut segments =
             path.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word)).filter(|word| !word.is_empty());
         let (name, before) = (segments.next()?, segments.next());
-        let is_member = before.map_or_else(|| path.starts_with('@'), |word| SELF.contains(&word));
+        let is_member = before.map_or_else(|| path.starts_with('@'), names::is_self);
         Some(Self { name, qualifier: before.filter(|_| !is_member), is_member })
     }
 
@@ -61,11 +60,38 @@ impl SourceText<'_> {
         whole.find_map(|found| self.assigned_value(found + name.len()).filter(|value| value.end <= at))
     }
 
+    /// Another expression that a variable can hold at `at`, if `value` was last assigned to it: one that is
+    /// appended, or the one before the branch with that assignment.
+    pub(super) fn other_local_value(
+        &self,
+        functions: &[Function],
+        at: usize,
+        name: &str,
+        value: &Range<usize>,
+    ) -> Option<Range<usize>> {
+        static APPEND: LazyRegex = LazyLock::new(|| compile(r"\A(?: *(?:\+=|\.=|<<)|\.[aA]ppend\()"));
+        let later = self.occurrences_from(name.as_bytes(), value.end).take_while(|found| *found < at);
+        let appended = later.map(|found| found + name.len()).find_map(|end| {
+            let operator = APPEND.as_ref()?.find(&self.bare[end..self.line_end(end)])?;
+            Some(self.expression(end + operator.end()))
+        });
+        appended.or_else(|| {
+            let block = self.enclosing_lines(value.start).nth(1)?;
+            if self.enclosing_lines(at).any(|line| line == block) {
+                return None;
+            }
+            let earlier = self.local_value(functions, value.start, name)?;
+            let is_empty =
+                ["null", "nil", "None", "\"\"", "''"].contains(&self.text(earlier.clone()).as_str());
+            (!is_empty).then_some(earlier)
+        })
+    }
+
     /// Whether a path starts at an object that is only known at run time, as `order.Customer.ID` does.
     pub(super) fn starts_at_variable(&self, functions: &[Function], at: usize, path: &str) -> bool {
         let segments: Vec<_> = path.split('.').collect();
         let [root, _, rest @ ..] = &segments[..] else { return false };
-        if SELF.contains(root) {
+        if names::is_self(root) {
             return !rest.is_empty() && *root != "self";
         }
         let start = functions.last().map_or(at, |function| self.line_start(function.at).min(at));

@@ -139,6 +139,8 @@ impl<'a> Evaluator<'a> {
         static SPRING: LazyRegex = LazyLock::new(|| compile(r"(?:\A|\+)\s*#[a-z]"));
         static FORMAT: LazyRegex =
             LazyLock::new(|| compile(r#"\A["']+\s*(?:\.format(?:ted)?\(|%\s*[(\[]?)"#));
+        static CONVERSIONS: LazyRegex =
+            LazyLock::new(|| compile(r#"\A["'`#]*(?:\s*\.(?:(?:getBytes|encode)\(.*\)|\w+(?:\(\))?))*\z"#));
         let text = self.codebase.text(file);
         let Some(start) = memchr::memchr(IN_STRING, &text.bare[range.clone()]).map(|at| range.start + at)
         else {
@@ -151,14 +153,24 @@ impl<'a> Evaluator<'a> {
         }
         let template = self.interpolate(file, start, &contents);
         let Some(found) = FORMAT.as_ref().and_then(|format| format.find(&text.bare[end..range.end])) else {
-            return template;
+            let is_whole = is_match(&CONVERSIONS, &text.bare[end..range.end]);
+            return if is_whole { template } else { NameTemplate::opaque(&text.text(range)) };
         };
         let from = end + found.end();
         let list = from..text.closing_bracket(from - 1, MAX_DISTANCE).unwrap_or(range.end);
         self.format(file, template, &text.split(list, b','))
     }
 
-    fn format(&self, file: FileId, template: NameTemplate, arguments: &[Range<usize>]) -> NameTemplate {
+    fn format(&self, file: FileId, mut template: NameTemplate, arguments: &[Range<usize>]) -> NameTemplate {
+        let text = self.codebase.text(file);
+        let keywords: Vec<_> = arguments.iter().filter_map(|argument| text.keyword(argument)).collect();
+        if !keywords.is_empty() {
+            template = template.substitute(|source| {
+                let named = keywords.iter().find(|(keyword, _)| *keyword == source.as_bytes());
+                let value = named.map(|(_, value)| self.expression(file, value.clone()));
+                value.or_else(|| Some(NameTemplate::at_run_time(source)))
+            });
+        }
         let arguments: Vec<_> =
             arguments.iter().map(|argument| self.expression(file, argument.clone())).collect();
         template.format(&arguments)
@@ -225,7 +237,7 @@ impl<'a> Evaluator<'a> {
         arguments.filter_map(|argument| self.name(file, argument)).min_by_key(|value| !value.is_specific())
     }
 
-    /// The result of the function that builds a key, if the class at `at` has it or only one has this name.
+    /// The only result of the function that builds a key, if the class at `at` has it or only one has this name.
     fn returned(&self, file: FileId, at: usize, name: &str) -> Option<(Function, NameTemplate)> {
         static RESULT: LazyRegex = LazyLock::new(|| compile(r"\breturn\s|\A\)[^\n{]*=>?\s*[^\s{>]"));
         if !names::words(name).iter().any(|word| ["key", "lock", "name"].contains(&word.as_str())) {
@@ -242,6 +254,9 @@ impl<'a> Evaluator<'a> {
         };
         let text = self.codebase.text(*file);
         let body = text.bare[function.body.clone()].trim_ascii_end();
+        if RESULT.as_ref()?.find_iter(body).nth(1).is_some() {
+            return None;
+        }
         // Ruby and Rust return their last line.
         let start = RESULT
             .as_ref()?
@@ -270,10 +285,15 @@ impl<'a> Evaluator<'a> {
         let functions = text.functions_around(at);
         if reference.is_plain() {
             if let Some(value) = text.local_value(&functions, at, name) {
+                let other =
+                    text.other_local_value(&functions, at, name, &value).map(|other| text.text(other));
                 let value = self.expression(file, value);
-                let source = value.sources().collect::<Vec<_>>().join(" ");
-                let renamed = || NameTemplate(vec![Part::Variable { shown: name.to_owned(), source }]);
-                return if value.is_specific() { value } else { renamed() };
+                if value.is_specific() && other.is_none() {
+                    return value;
+                }
+                let source = value.sources().chain(other.as_deref()).collect::<Vec<_>>().join(" ");
+                let hides_text = other.is_some() || value.hides_text();
+                return NameTemplate(vec![Part::Variable { shown: name.to_owned(), source, hides_text }]);
             }
             if functions.iter().flat_map(|function| &function.parameters).any(|own| own.name == name) {
                 return NameTemplate::at_run_time(path);
@@ -310,31 +330,62 @@ impl<'a> Evaluator<'a> {
     }
 
     /// The name in an SQL function whose own name ends at `at`, or else the value that is bound to it.
-    pub(super) fn sql(&self, file: FileId, at: usize) -> NameTemplate {
+    /// With `takes_pair`, a second argument is part of the name.
+    pub(super) fn sql(&self, file: FileId, at: usize, takes_pair: bool) -> NameTemplate {
+        let text = self.codebase.text(file);
+        let arguments = text.sql_arguments(at);
+        let pair = arguments.as_deref().filter(|_| takes_pair).and_then(|list| self.sql_pair(file, at, list));
+        pair.filter(NameTemplate::is_specific).unwrap_or_else(|| {
+            let is_list = arguments.is_some();
+            let written = arguments.unwrap_or_else(|| text.text(at..text.line_end(at)));
+            self.sql_value(file, at, &written, is_list, &mut self.bound_values(file, at).into_iter())
+        })
+    }
+
+    /// The name in a list of two arguments.
+    fn sql_pair(&self, file: FileId, at: usize, list: &str) -> Option<NameTemplate> {
+        static FIRST: LazyRegex =
+            LazyLock::new(|| compile(r"\A(?:[^,'()]|'[^']*'|\((?:[^()']|'[^']*')*\))+,"));
+        let second = FIRST.as_ref()?.find(list.as_bytes())?.end();
+        let mut bound = self.bound_values(file, at).into_iter();
+        let [first, second] = [list[..second - 1].trim(), list[second..].trim()].map(|written| {
+            let value = self.sql_value(file, at, written, true, &mut bound);
+            if value.0.is_empty() { NameTemplate::opaque(written) } else { value }
+        });
+        Some(NameTemplate::pair(first, second))
+    }
+
+    /// The value that is `written` in SQL, or else the next of the `bound` ones. Without `is_list`, the text is
+    /// the rest of a line instead of the arguments of a function.
+    fn sql_value(
+        &self,
+        file: FileId,
+        at: usize,
+        written: &str,
+        is_list: bool,
+        bound: &mut impl Iterator<Item = Range<usize>>,
+    ) -> NameTemplate {
         static QUOTED: LazyRegex = LazyLock::new(|| {
             compile(r"\A[\w(\s]*'([^']+)'[\s)]*(?:::\w+)?(?:,|\z)|@Resource\s*=\s*N?'([^']+)'")
         });
         static PLACEHOLDER: LazyRegex =
             LazyLock::new(|| compile(r"(?:@|(?:\A|[^:]):|%\()([A-Za-z_]\w*)\s*(?:[^\s=\w]|\z)"));
         static PARAMETER: LazyRegex = LazyLock::new(|| compile(r#"\$\d|\?|%|[^:]:\w|\A:|@|\{\d*\}|["`]"#));
-        let text = self.codebase.text(file);
-        let arguments = text.sql_arguments(at);
-        let written = arguments.clone().unwrap_or_else(|| text.text(at..text.line_end(at)));
         let quoted = QUOTED
             .as_ref()
             .and_then(|quoted| quoted.captures(written.as_bytes())?.iter().skip(1).flatten().next());
         if let Some(quoted) = quoted {
             return self.interpolate(file, at, &lossy(quoted.as_bytes()));
         }
-        if arguments.is_some() && !is_match(&PARAMETER, &written) {
-            return self.interpolate(file, at, &written);
+        if is_list && !is_match(&PARAMETER, written) {
+            return self.interpolate(file, at, written);
         }
         let placeholder =
             PLACEHOLDER.as_ref().and_then(|pattern| pattern.captures(written.as_bytes())?.get(1));
         let placeholder = placeholder.map(|name| lossy(name.as_bytes()));
         let by_name = placeholder.as_ref().and_then(|name| self.bound_by_name(file, at, name));
         by_name
-            .or_else(|| self.bound_values(file, at).into_iter().find_map(|value| self.name(file, value)))
+            .or_else(|| bound.find_map(|value| self.name(file, value)))
             .or_else(|| placeholder.as_deref().map(NameTemplate::at_run_time))
             .unwrap_or_default()
     }
@@ -358,13 +409,8 @@ impl<'a> Evaluator<'a> {
             let code = text.text(value.clone());
             !code.contains(['"', '\'']) && names::is_key(&code) || names::has_any(&code, &["lock", "lease"])
         };
-        let is_lock_table = names::has_any(
-            &text.text(text.word_before(statement.start)),
-            &["lock", "locks", "lease", "leases"],
-        );
         let values = self.bound_values(file, statement.start).into_iter();
-        let values = values
-            .filter(|value| !names::is_holder(&text.text(value.clone())) && (is_lock_table || is_key(value)));
+        let values = values.filter(|value| !names::is_holder(&text.text(value.clone())) && is_key(value));
         values.filter_map(|value| self.name(file, value)).find(NameTemplate::has_words)
     }
 

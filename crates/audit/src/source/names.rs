@@ -127,6 +127,11 @@ pub(super) fn is_any_key(name: &str) -> bool {
     is_key(name) || NAMES.contains(&normalized(name).as_str())
 }
 
+/// Whether a word stands for the enclosing class or its instance.
+pub(super) fn is_self(word: &str) -> bool {
+    ["self", "Self", "this", "cls", "static", "class"].contains(&word)
+}
+
 /// Whether a parameter is named like the function to which Node passes a result.
 pub(super) fn is_continuation(name: &str) -> bool {
     ["callback", "cb", "done", "next", "resolve", "reject"].contains(&name.trim_start_matches('_'))

@@ -137,7 +137,14 @@ impl Resolver<'_> {
                 None => NameTemplate::text(name),
             }
         } else if definition.sql && !definition.possible {
-            evaluator.sql(file, *end)
+            evaluator.sql(file, *end, definition.lock == "PostgreSQL")
+        } else if text.bare[text.word_before(*end)].starts_with(b"pg_")
+            && let [first, second] = &text.split(arguments.clone(), b',')[..]
+        {
+            NameTemplate::pair(
+                evaluator.expression(file, first.clone()),
+                evaluator.expression(file, second.clone()),
+            )
         } else {
             let argument = text.argument(arguments, &definition.name);
             // The position of the name is only a guess for a project's own function.

@@ -72,7 +72,8 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
                 Subject::Name(call.name.shape())
             } else {
                 // A helper whose key comes from a field serves each of its objects' locks.
-                let builder = origin.map(|id| &self.calls[id]).filter(|call| call.builds_key());
+                let builds_it = |inner: &&Call| inner.builds_key() && inner.name.shape() == call.name.shape();
+                let builder = origin.map(|id| &self.calls[id]).filter(builds_it);
                 self.function_of(builder.unwrap_or(call))
             },
             wrapper: call.reaches.first().and_then(|id| Some(self.calls[*id].helper.as_ref()?.name.clone())),

@@ -16,6 +16,8 @@ pub(super) enum Part {
         shown: String,
         /// The code that computes it, in which the parameters of the enclosing function can occur.
         source: String,
+        /// Whether it may contain fixed text that was not evaluated, and that tells two locks apart.
+        hides_text: bool,
     },
 }
 
@@ -53,8 +55,28 @@ impl NameTemplate {
 
     /// An expression whose value is only known at run time, even if it is written like a constant.
     pub(super) fn at_run_time(expression: &str) -> Self {
+        /// The ways to get the name of a class or a function.
+        const REFLECTION: &[&str] = &["class", "__CLASS__", "__name__", "getClass", "GetType"];
+        Self::unevaluated(expression, REFLECTION.iter().any(|word| has_identifier(expression, word)))
+    }
+
+    /// An expression with fixed text that cannot be evaluated.
+    pub(super) fn opaque(expression: &str) -> Self {
+        Self::unevaluated(expression, true)
+    }
+
+    fn unevaluated(expression: &str, hides_text: bool) -> Self {
         let shown = shorten(&expression.replace('$', ""), 40);
-        Self(vec![Part::Variable { shown, source: expression.to_owned() }])
+        Self(vec![Part::Variable { shown, source: expression.to_owned(), hides_text }])
+    }
+
+    /// The name of an advisory lock with two keys.
+    pub(super) fn pair(first: Self, second: Self) -> Self {
+        Self([first.0, vec![Part::Text(", ".to_owned())], second.0].concat())
+    }
+
+    pub(super) fn hides_text(&self) -> bool {
+        self.0.iter().any(|part| matches!(part, Part::Variable { hides_text: true, .. }))
     }
 
     /// The code of each variable part.
@@ -83,16 +105,19 @@ impl NameTemplate {
         self.0.iter().any(|part| matches!(part, Part::Text(text) if text.contains(char::is_alphabetic)))
     }
 
-    /// Whether it identifies a lock. Any lock can be named `lock:{key}`.
+    /// Whether it identifies a lock. Any lock can be named `lock:{key}`, and any class can have a `KEY`.
     pub(super) fn is_resolved(&self) -> bool {
         let is_own = |part: &Part| match part {
             Part::Text(text) => {
                 !text.is_ascii() || names::words(text).iter().any(|word| !names::mentions_lock(word))
             }
-            Part::Constant(_) => true,
+            Part::Constant(path) => {
+                path.split_once(['.', ':']).is_some_and(|(root, _)| !names::is_self(root))
+            }
             Part::Variable { .. } => false,
         };
-        self.is_specific() && (self.sources().next().is_none() || self.0.iter().any(is_own))
+        let is_text = self.0.iter().all(|part| matches!(part, Part::Text(_)));
+        self.is_specific() && !self.hides_text() && (is_text || self.0.iter().any(is_own))
     }
 
     /// Replaces each variable part for which `value` has a result. A value that is not specific only replaces the
@@ -100,11 +125,13 @@ impl NameTemplate {
     pub(super) fn substitute(&self, mut value: impl FnMut(&str) -> Option<Self>) -> Self {
         let is_specific = self.is_specific();
         let replace = |part: &Part| match part {
-            Part::Variable { shown, source } => match value(source) {
+            Part::Variable { shown, source, hides_text } => match value(source) {
                 Some(value) if value.is_specific() || !is_specific => value.0,
                 value => {
-                    let source = value.unwrap_or_default().sources().collect::<Vec<_>>().join(" ");
-                    vec![Part::Variable { shown: shown.clone(), source }]
+                    let value = value.unwrap_or_default();
+                    let source = value.sources().collect::<Vec<_>>().join(" ");
+                    let hides_text = *hides_text || value.hides_text();
+                    vec![Part::Variable { shown: shown.clone(), source, hides_text }]
                 }
             },
             _ => vec![part.clone()],

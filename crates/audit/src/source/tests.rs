@@ -24,6 +24,10 @@ fn found(files: &[(&str, &str)]) -> Vec<String> {
     sites(files).iter().map(describe).collect()
 }
 
+fn identities(files: &[(&str, &str)]) -> Vec<String> {
+    sites(files).into_iter().map(|site| site.id).collect()
+}
+
 #[test]
 fn folders_of_tests_and_vendored_code_are_skipped() {
     for path in [
@@ -249,6 +253,46 @@ fn each_model_has_its_own_lock_method_with_a_format_constant() {
                 def save(self):\n        with self.lock(self.org):\n            pass\nclass Field:\n    def lock(cls, key):\n        \
                 return redis.lock(FIELD.format(key))";
     assert_eq!(found(&[("a.py", code)]), ["a.py:7 case:{org.pk}", "a.py:11 field:{key}"]);
+}
+
+#[test]
+fn name_that_is_only_partly_known_is_no_identity() {
+    for (file, code) in [
+        ("a.py", "def a(x):\n    redis.lock('pay' if x else 'mail')"),
+        ("a.py", "def a(x):\n    redis.lock('shop:' + ':'.join(['pay', x]))"),
+        ("a.py", "def a(x):\n    key = 'shop:'\n    key += 'pay'\n    redis.lock(key)"),
+        ("a.py", "def a(x):\n    key = 'pay'\n    if x:\n        key = 'mail'\n    redis.lock(key)"),
+        (
+            "a.py",
+            "def key(x):\n    if x:\n        return 'pay'\n    return 'mail'\ndef a(x):\n    redis.lock(key(x))",
+        ),
+        ("a.py", "from library import KEY\ndef a():\n    redis.lock(KEY)"),
+        ("a.py", "def a(self):\n    redis.lock(self.KEY)"),
+        ("a.php", "<?php\nfunction a() {\n  $key = 'pay';\n  $key .= ':all';\n  Cache::lock($key, 5);\n}"),
+        ("a.rb", "def a\n  Job.with_advisory_lock(\"job:#{self.class.name}\") { work }\nend"),
+        ("A.java", "void a() {\n  redisson.getLock(\"shop:\".concat(\"pay\"));\n}"),
+    ] {
+        let found = identities(&[(file, code)]);
+        assert!(found.len() == 1 && found[0].ends_with("@a"), "{code}: {found:?}");
+    }
+}
+
+#[test]
+fn identity_has_all_of_a_known_name() {
+    for (code, expected) in [
+        ("redis.lock('pay'.encode('utf-8'))", "Redis:pay"),
+        ("redis.lock('job:{name}'.format(name='pay'))", "Redis:job:pay"),
+        ("redis.lock(Keys.PAY)", "Redis:{Keys.PAY}"),
+        ("def a():\n    key = None\n    if x:\n        key = 'pay'\n    redis.lock(key)", "Redis:pay"),
+        ("def a():\n    key = 'mail'\n    key = 'pay'\n    redis.lock(key)", "Redis:pay"),
+        ("db.execute('select pg_advisory_lock(%s, %s)', (7, 2))", "PostgreSQL:7%2C 2"),
+        ("db.execute('select pg_advisory_lock(7, %s)', (number,))", "PostgreSQL:7%2C {}"),
+        ("db.execute(\"select pg_advisory_lock(hashtext('a'), hashtext('b'))\")", "PostgreSQL:a%2C b"),
+        ("db.execute(select(func.pg_advisory_lock(7, 2)))", "PostgreSQL:7%2C 2"),
+        ("db.execute(\"select get_lock('pay', 10)\")", "MySQL:pay"),
+    ] {
+        assert_eq!(identities(&[("a.py", code)]), [expected], "{code}");
+    }
 }
 
 #[test]
