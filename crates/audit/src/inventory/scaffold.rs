@@ -86,7 +86,8 @@ pub fn manifests(
 
 /// Derives an object name from the fixed start of a lock's name, or else from its function.
 fn site_name(site: &LockSite) -> String {
-    let fixed = site.name.as_ref().filter(|_| site.has_name()).and_then(|name| name.split(['{', '%']).next());
+    let is_named = site.has_name() || site.api.is_job_option;
+    let fixed = site.name.as_ref().filter(|_| is_named).and_then(|name| name.split(['{', '%']).next());
     let label =
         fixed.filter(|fixed| fixed.contains(|c: char| c.is_ascii_alphabetic())).or(site.function.as_deref());
     let words =

@@ -31,7 +31,7 @@ pub(super) struct Call {
     pub(super) kind: CallKind,
     pub(super) certainty: Certainty,
     pub(super) name: NameTemplate,
-    /// Whether the fixed text of `name` is only what a helper adds to each of its keys.
+    /// Whether the fixed text of `name` is only what a helper adds to each of its keys, or a table of locks.
     pub(super) has_open_name: bool,
     pub(super) expiry: Option<Expiry>,
     pub(super) label: Option<String>,

@@ -36,6 +36,8 @@ pub(super) enum CallKind {
     Command,
     /// Like `Command`, for a row whose key is not known. Its name is that of the table.
     Row,
+    /// It is the option of a job. Its name is that of the job, which other modules can use too.
+    Job,
     /// It may release the lock again, or the end of a transaction does.
     Other,
 }
@@ -241,7 +243,7 @@ impl SourceText<'_> {
                     || !name.is_specific() && depends_on_parameter(function, name)
             }
             CallKind::Row => row_parameter(function).is_some_and(|own| own.name != "id"),
-            CallKind::Other => false,
+            CallKind::Job | CallKind::Other => false,
         };
         is_handed_over && !is_match(&RELEASE, &self.code[at..function.body.end.max(at)])
     }

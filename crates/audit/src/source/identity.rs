@@ -22,7 +22,7 @@ pub(super) enum Subject {
         /// The function with its class, or the file for code outside any function.
         name: String,
         file: Arc<str>,
-        /// The expression for the key, which tells two locks of one function apart.
+        /// Tells the locks with this name in one file apart.
         key: String,
     },
 }
@@ -52,7 +52,8 @@ pub(super) fn suffixes(file: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The identity of each site, given its store and subject. A function gets its file only if another file has one
-/// with the same name, and a number only if it takes several locks.
+/// with the same name, and a number only if it takes several locks. The total follows the number, so that a new
+/// lock cannot take the place of another.
 pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
     let mut files: HashMap<_, BTreeSet<&str>> = HashMap::new();
     let mut keys: HashMap<_, HashMap<&str, usize>> = HashMap::new();
@@ -75,7 +76,11 @@ pub(super) fn assign(sites: &[(&str, &Subject)]) -> Vec<String> {
                 let path =
                     (files[&(store, name)].len() > 1).then(|| suffixes(file).find(is_unique).unwrap_or(file));
                 let keys = &keys[&(store, name, file)];
-                let number = if keys.len() > 1 { format!("~{}", keys[key.as_str()]) } else { String::new() };
+                let number = if keys.len() > 1 {
+                    format!("~{}/{}", keys[key.as_str()], keys.len())
+                } else {
+                    String::new()
+                };
                 of_function(store, path, &format!("{name}{number}"))
             }
         });

@@ -91,6 +91,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
 
 impl Resolver<'_> {
     fn add_match(&mut self, file: FileId, found: &Match) {
+        static KEY_COLUMN: LazyRegex = LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
         let (text, Match { pattern, end, arguments, .. }) = (self.codebase.text(file), found);
         let (definition, line) = (&pattern.definition, (file, text.line(*end)));
         let has_receiver = pattern.expressions().receiver.as_ref().is_none_or(|wanted| {
@@ -124,7 +125,9 @@ impl Resolver<'_> {
         let expires = pattern.api.risk == Risk::Expires && !definition.sql;
         let expiry = expires.then(|| self.codebase.expiry(file, arguments, definition)).flatten();
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
-        self.add(Call { kind, expiry, label, ..call });
+        // A table with a column of names has a lock for each of them.
+        let has_open_name = kind == CallKind::Row && is_match(&KEY_COLUMN, &text.code[arguments.clone()]);
+        self.add(Call { kind, has_open_name, expiry, label, ..call });
     }
 
     fn name_of(&self, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
@@ -154,9 +157,14 @@ impl Resolver<'_> {
                 Some(argument) if is_guess => evaluator.name(file, argument),
                 argument => argument.map(|argument| evaluator.expression(file, argument)),
             };
-            name.or_else(|| is_guess.then(|| evaluator.likely_name(file, arguments))?)
-                .or_else(|| definition.job.then(|| text.job_name(*end))?.map(NameTemplate::text))
-                .unwrap_or_default()
+            let name = name.or_else(|| is_guess.then(|| evaluator.likely_name(file, arguments))?);
+            if name.is_none()
+                && definition.job
+                && let Some(job) = text.job_name(*end)
+            {
+                return (NameTemplate::text(job), CallKind::Job);
+            }
+            name.unwrap_or_default()
         };
         let is_command =
             definition.needs_lock_word || definition.sql && pattern.api.risk != Risk::Transaction;

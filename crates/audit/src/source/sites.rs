@@ -14,6 +14,7 @@ use super::{
     codebase::{Codebase, FileId},
     expiry::Expiry,
     faults::Faults,
+    helpers::CallKind,
     identity::{self, Subject},
     site::{CallReference, LockSite},
 };
@@ -68,7 +69,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             language: text.language,
             api: call.api.clone(),
             id: String::new(),
-            subject: if call.name.is_resolved() && !call.has_open_name {
+            subject: if call.name.is_resolved() && !call.has_open_name && call.kind != CallKind::Job {
                 Subject::Name(call.name.shape())
             } else {
                 // A helper whose key comes from a field serves each of its objects' locks.
@@ -99,10 +100,16 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
 
     fn function_of(&self, call: &Call) -> Subject {
         let (text, file) = (self.codebase.text(call.file), &self.codebase.files[call.file].name);
-        let parts: Vec<_> =
-            text.scope(call.end).owner.into_iter().chain(text.function_name(call.end)).collect();
+        let scope = text.scope(call.end);
+        if call.kind == CallKind::Job {
+            let key = scope.owner_line.start.to_string();
+            return Subject::Function { name: call.name.shape(), file: file.clone(), key };
+        }
+        // Overloads and anonymous functions share a name.
+        let key = format!("{} {}", scope.start, call.name.expression());
+        let parts: Vec<_> = scope.owner.into_iter().chain(text.function_name(call.end)).collect();
         let name = if parts.is_empty() { identity::file_name(file).to_owned() } else { parts.join(".") };
-        Subject::Function { name, file: file.clone(), key: call.name.show().unwrap_or_default() }
+        Subject::Function { name, file: file.clone(), key }
     }
 
     /// The clients of a call's file, then of its program's dependencies, and then of that program's other files.

@@ -179,6 +179,11 @@ impl NameTemplate {
         self.render(false)
     }
 
+    /// The shape with the code of each variable, which tells the keys in one function apart.
+    pub(super) fn expression(&self) -> String {
+        format!("{} {}", self.shape(), self.sources().collect::<Vec<_>>().join(" "))
+    }
+
     fn render(&self, with_variables: bool) -> String {
         let mut name = String::new();
         for part in &self.0 {

@@ -296,6 +296,19 @@ fn identity_has_all_of_a_known_name() {
 }
 
 #[test]
+fn locks_without_a_name_have_one_identity_each() {
+    let route = "app.post('/a', async (request) => {\n  await redlock.acquire([request.id], 5);\n});\n";
+    assert_eq!(identities(&[("a.js", &route.repeat(2))]), ["Redis@a.js~1/2", "Redis@a.js~2/2"]);
+    let reassigned = "def a(x):\n    key = x.url\n    redis.lock(key)\n    key = x.wallet\n    redis.lock(key)\n    redis.lock(key)";
+    assert_eq!(identities(&[("a.py", reassigned)]), ["Redis@a~1/2", "Redis@a~2/2", "Redis@a~2/2"]);
+    let job = "class SyncJob\n  sidekiq_options lock: :until_executed\nend";
+    assert_eq!(identities(&[("a.rb", job)]), ["Redis@SyncJob"]);
+    assert_eq!(identities(&[("a.rb", job), ("b.rb", job)]), ["Redis@a.rb:SyncJob", "Redis@b.rb:SyncJob"]);
+    let row = "def a():\n    db.execute('UPDATE leases SET owner = %s WHERE name = %s AND expires_at < now()', (me, x))";
+    assert_eq!(identities(&[("a.py", row), ("b.py", &row.replace("def a", "def b"))]), ["SQL@a", "SQL@b"]);
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
