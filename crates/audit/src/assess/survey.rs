@@ -86,7 +86,8 @@ pub struct Unread {
 impl Survey {
     /// The call that a finding reports as an undeclared lock.
     pub(crate) fn site_of(&self, found: &LocatedFinding) -> Option<&LockSite> {
-        let index = self.sites.binary_search_by(|site| site.place.cmp(&found.place)).ok()?;
+        let wanted = (&found.place, &found.finding.about);
+        let index = self.sites.binary_search_by(|site| (&site.place, &site.id).cmp(&wanted)).ok()?;
         (*found.finding.rule == rule::UNCLASSIFIED_SOURCE_LOCK).then(|| &self.sites[index])
     }
 

@@ -22,7 +22,7 @@ use super::{
     helpers::{CallKind, Helper, Usage},
     identity,
     label::MAX_OCCURRENCES,
-    lexer::SourceText,
+    lexer::{SourceText, is_word},
     name::Evaluator,
     names,
     patterns::Patterns,
@@ -42,7 +42,9 @@ struct Resolver<'a> {
     /// The functions that the configuration names as helpers.
     configured: Vec<&'a str>,
     calls: Vec<Call>,
-    /// A line has at most one call.
+    /// The calls by the end of the called name.
+    by_end: HashMap<(FileId, usize), CallId>,
+    /// The last call on each line.
     by_line: HashMap<(FileId, u32), CallId>,
     /// The first call in each helper, by the offset of the helper's name.
     helpers: HashMap<(FileId, usize), CallId>,
@@ -57,6 +59,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
         codebase: &codebase,
         configured: patterns.wrapper_functions(),
         calls: Vec::new(),
+        by_end: HashMap::new(),
         by_line: HashMap::new(),
         helpers: HashMap::new(),
         handles: HashSet::new(),
@@ -71,6 +74,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
     }
     resolver.calls.sort_by_key(|call| std::cmp::Reverse(call.certainty));
     for (id, call) in resolver.calls.iter().enumerate() {
+        resolver.by_end.insert((call.file, call.end), id);
         resolver.by_line.insert((call.file, codebase.text(call.file).line(call.end)), id);
     }
     let mut next = 0;
@@ -93,7 +97,7 @@ impl Resolver<'_> {
     fn add_match(&mut self, file: FileId, found: &Match) {
         static KEY_COLUMN: LazyRegex = LazyLock::new(|| compile(r"(?i)\b(?:\w*(?:name|key)|resource)\b"));
         let (text, Match { pattern, end, arguments, .. }) = (self.codebase.text(file), found);
-        let (definition, line) = (&pattern.definition, (file, text.line(*end)));
+        let definition = &pattern.definition;
         let has_receiver = pattern.expressions().receiver.as_ref().is_none_or(|wanted| {
             let receiver = text.receiver(text.word_before(*end).start).map(|name| text.text(name));
             receiver.is_some_and(|name| {
@@ -108,7 +112,11 @@ impl Resolver<'_> {
                 && other.pattern.api.library == pattern.api.library
                 && arguments.contains(&other.end)
         });
-        if !has_receiver || has_sql || self.by_line.contains_key(&line) {
+        if !has_receiver || has_sql {
+            return;
+        }
+        let (name, kind) = self.name_of(file, found);
+        if self.known_call(file, *end, &name).is_some() {
             return;
         }
         let label = if definition.sql {
@@ -121,13 +129,27 @@ impl Resolver<'_> {
             _ if definition.likely || definition.possible => Certainty::Likely,
             _ => Certainty::Library,
         };
-        let (name, kind) = self.name_of(file, found);
         let expires = pattern.api.risk == Risk::Expires && !definition.sql;
         let expiry = expires.then(|| self.codebase.expiry(file, arguments, definition)).flatten();
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
         // A table with a column of names has a lock for each of them.
         let has_open_name = kind == CallKind::Row && is_match(&KEY_COLUMN, &text.code[arguments.clone()]);
         self.add(Call { kind, has_open_name, expiry, label, ..call });
+    }
+
+    /// The call that already stands for the one at `end`. A line has a second call only if it calls one function for
+    /// two locks.
+    fn known_call(&self, file: FileId, end: usize, name: &NameTemplate) -> Option<CallId> {
+        let text = self.codebase.text(file);
+        let function = |end: usize| text.code[..end].rsplit(|byte| !is_word(*byte)).next();
+        let is_other_lock = |known: &Call| {
+            function(known.end) == function(end)
+                && !name.0.is_empty()
+                && known.name.expression() != name.expression()
+        };
+        let on_line =
+            || self.by_line.get(&(file, text.line(end))).filter(|id| !is_other_lock(&self.calls[**id]));
+        self.by_end.get(&(file, end)).or_else(on_line).copied()
     }
 
     fn name_of(&self, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
@@ -282,6 +304,7 @@ impl Resolver<'_> {
         if let Some(handle) = text.assigned_name(call.end) {
             self.handles.insert((call.file, text.scope(call.end).start, handle));
         }
+        self.by_end.insert((call.file, call.end), self.calls.len());
         self.by_line.insert((call.file, text.line(call.end)), self.calls.len());
         self.calls.push(call);
     }
@@ -357,7 +380,7 @@ impl Resolver<'_> {
                 name,
             )
         };
-        let Some(&known) = self.by_line.get(&(caller.file, text.line(caller.end))) else {
+        let Some(known) = self.known_call(caller.file, caller.end, &call.name) else {
             call.label =
                 text.label(caller.arguments.clone(), &usual_arguments(), text.scope(caller.end).start);
             call.reaches.push(inner);

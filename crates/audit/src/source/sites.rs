@@ -43,12 +43,13 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         }
     }
 
-    /// Orders sites by their place, and gives each its identity.
+    /// Gives each site its identity, and orders them by place and identity.
     pub(super) fn identify(sites: &mut [LockSite]) {
         sites.sort_by(|one, other| one.place.cmp(&other.place));
         let subjects: Vec<_> = sites.iter().map(|site| (&*site.api.store, &site.subject)).collect();
         let identities = identity::assign(&subjects);
         sites.iter_mut().zip(identities).for_each(|(site, id)| site.id = id);
+        sites.sort_by(|one, other| (&one.place, &one.id).cmp(&(&other.place, &other.id)));
     }
 
     /// Describes a call, without its identity.

@@ -309,6 +309,16 @@ fn locks_without_a_name_have_one_identity_each() {
 }
 
 #[test]
+fn line_can_take_two_locks() {
+    let direct = "with redis.lock('a'), redis.lock('b'):\n    pass";
+    let helper =
+        "def take_lock(name):\n    return redis.lock(name)\nwith take_lock('a'), take_lock('b'):\n    pass";
+    for code in [direct, helper] {
+        assert_eq!(identities(&[("a.py", code)]), ["Redis:a", "Redis:b"], "{code}");
+    }
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
