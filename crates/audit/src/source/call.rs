@@ -1,5 +1,7 @@
 //! The calls of lock libraries and of helpers, linked to the calls that they reach.
 
+use std::collections::HashSet;
+
 use super::{
     api::LockApi,
     codebase::FileId,
@@ -64,10 +66,9 @@ pub(super) fn chain(calls: &[Call], id: CallId) -> impl Iterator<Item = CallId> 
 
 /// All calls inside the helpers that a call may reach.
 pub(super) fn reached(calls: &[Call], id: CallId) -> Vec<CallId> {
-    let (mut found, mut next) = (vec![id], 0);
+    let (mut found, mut seen, mut next) = (vec![id], HashSet::from([id]), 0);
     while let Some(call) = found.get(next).map(|id| &calls[*id]) {
-        let new: Vec<_> = call.reaches.iter().filter(|id| !found.contains(id)).collect();
-        found.extend(new);
+        found.extend(call.reaches.iter().copied().filter(|id| seen.insert(*id)));
         next += 1;
     }
     found.split_off(1)

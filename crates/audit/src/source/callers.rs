@@ -43,7 +43,7 @@ impl Helper {
         let mut callers = Vec::new();
         for &file in files.iter().filter(|file| self.may_be_used_in(codebase, **file)) {
             let text = codebase.text(file);
-            for at in text.occurrences(self.name.as_bytes()) {
+            for at in self.candidates(codebase, file) {
                 let name = at..at + self.name.len();
                 let is_recursive =
                     file == self.file && (self.function.at..self.function.body.end).contains(&at);
@@ -60,6 +60,17 @@ impl Helper {
             }
         }
         callers
+    }
+
+    /// The offsets at which a file may use the helper. Another type that calls its own method does not.
+    fn candidates(&self, codebase: &Codebase<'_>, file: FileId) -> Vec<usize> {
+        if self.usage != Usage::Call {
+            return codebase.text(file).occurrences(self.name.as_bytes()).collect();
+        }
+        let uses = codebase.uses(file, &self.name);
+        let own =
+            self.owner.as_ref().filter(|_| file == self.file).and_then(|owner| uses.by_owner.get(owner));
+        own.into_iter().flatten().chain(&uses.others).copied().collect()
     }
 
     /// Spares the files that only share a common word, such as `run`, with the helper.
@@ -113,9 +124,7 @@ impl Helper {
         has_this: bool,
     ) -> Option<CallEvidence> {
         let text = codebase.text(file);
-        let has_implicit_this =
-            matches!(text.language.family(), Language::Java | Language::CSharp | Language::Ruby);
-        if self.owner.is_some() && !has_this && !has_implicit_this {
+        if self.owner.is_some() && !has_this && !text.has_implicit_this() {
             // A function inside a method has that method's owner.
             let is_local = file == self.file && text.scope(self.function.at).definitions.len() > 1;
             return is_local.then_some(CallEvidence::Declaration);

@@ -2,7 +2,7 @@
 
 use std::{
     cell::{OnceCell, RefCell},
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     path::Path,
     rc::Rc,
 };
@@ -26,6 +26,14 @@ pub(super) struct Definition {
     pub(super) function: Function,
 }
 
+/// The offsets at which a file uses the name of a function, other than to define it.
+#[derive(Default)]
+pub(super) struct Uses {
+    /// The calls of a type's own method, by that type.
+    pub(super) by_owner: HashMap<String, Vec<usize>>,
+    pub(super) others: Vec<usize>,
+}
+
 /// Search results by language family and word.
 pub(super) type SearchCache<T> = RefCell<HashMap<(Language, String), Rc<[T]>>>;
 
@@ -44,6 +52,7 @@ pub(super) struct Codebase<'a> {
     pub(super) shared_declarations: SearchCache<String>,
     file_mentions: FileCache<bool>,
     file_definitions: FileCache<Rc<[Definition]>>,
+    file_uses: FileCache<Rc<Uses>>,
     pub(super) declared_types: FileCache<String>,
 }
 
@@ -57,6 +66,7 @@ impl<'a> Codebase<'a> {
             shared_declarations: SearchCache::default(),
             file_mentions: FileCache::default(),
             file_definitions: FileCache::default(),
+            file_uses: FileCache::default(),
             declared_types: FileCache::default(),
         }
     }
@@ -131,6 +141,23 @@ impl<'a> Codebase<'a> {
 
     pub(super) fn definitions_in(&self, file: FileId, name: &str) -> Rc<[Definition]> {
         remembered(&self.file_definitions, file, name, || self.search_definitions(file, name).into())
+    }
+
+    pub(super) fn uses(&self, file: FileId, name: &str) -> Rc<Uses> {
+        remembered(&self.file_uses, file, name, || {
+            let (text, definitions) = (self.text(file), self.definitions_in(file, name));
+            let defined_at: HashSet<_> = definitions.iter().map(|own| own.function.at).collect();
+            let owners: HashSet<_> = definitions.iter().filter_map(|own| own.owner.as_deref()).collect();
+            let mut uses = Uses::default();
+            for at in text.occurrences(name.as_bytes()).filter(|at| !defined_at.contains(at)) {
+                let owner = if owners.is_empty() { None } else { text.own_type(at) };
+                match owner.filter(|owner| owners.contains(owner.as_str())) {
+                    Some(owner) => uses.by_owner.entry(owner).or_default().push(at),
+                    None => uses.others.push(at),
+                }
+            }
+            Rc::new(uses)
+        })
     }
 
     fn search_definitions(&self, file: FileId, name: &str) -> Vec<Definition> {

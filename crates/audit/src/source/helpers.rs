@@ -10,6 +10,7 @@ use fencedlock_catalog::systems::Language;
 use super::{
     codebase::{Codebase, FileId},
     function::{Function, Parameter},
+    label::MAX_OCCURRENCES,
     lexer::SourceText,
     names,
     syntax::{LazyRegex, compile, is_match},
@@ -68,15 +69,17 @@ impl Helper {
         let text = codebase.text(file);
         let scope = text.scope(at);
         let functions = text.functions_around(at);
-        let supertypes =
-            scope.owner.as_ref().map(|_| text.supertypes(scope.owner_line.clone())).unwrap_or_default();
         let helper = |name: &str, usage, function: &Function| Self {
             file,
             name: name.to_owned(),
             usage,
             function: function.clone(),
             owner: scope.owner.clone(),
-            supertypes: supertypes.clone(),
+            supertypes: scope
+                .owner
+                .as_ref()
+                .map(|_| text.supertypes(scope.owner_line.clone()))
+                .unwrap_or_default(),
         };
         if let Some(query) = text.query_name(at) {
             return Some(helper(&query, Usage::Query, &Function { at, ..Function::default() }));
@@ -193,7 +196,10 @@ impl SourceText<'_> {
     /// The types in the line that declares a type. Go implements interfaces implicitly, usually those beside it.
     fn supertypes(&self, line: Range<usize>) -> Vec<String> {
         if self.language == Language::Go {
-            let names = self.occurrences(b"interface").map(|at| self.word_before(at.saturating_sub(1)));
+            let names = self
+                .occurrences(b"interface")
+                .take(MAX_OCCURRENCES)
+                .map(|at| self.word_before(at.saturating_sub(1)));
             return names
                 .map(|name| self.text(name))
                 .filter(|name| name.starts_with(char::is_uppercase))

@@ -5,7 +5,10 @@ use std::{ops::Range, sync::LazyLock};
 use fencedlock_catalog::systems::Language;
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::lexer::{IN_STRING, SourceText, is_word};
+use super::{
+    lexer::{IN_STRING, SourceText, is_word},
+    names,
+};
 
 /// The maximum number of bytes that are searched for the end of a call or the start of a function.
 pub(super) const MAX_DISTANCE: usize = 32 << 10;
@@ -92,6 +95,24 @@ impl SourceText<'_> {
             depth == 0 && is_word(*byte)
         });
         Some(last.map_or(at..at, |last| self.word_before(from + last + 1)))
+    }
+
+    /// The enclosing type, if the name at `at` is written as a member of it.
+    pub(super) fn own_type(&self, at: usize) -> Option<String> {
+        let CodeScope { owner, owner_line, .. } = self.scope(at);
+        let is_member = match self.receiver(at).map(|receiver| self.text(receiver)) {
+            None => self.has_implicit_this(),
+            Some(receiver) => {
+                names::is_self(&receiver)
+                    || self.bare[owner_line].starts_with(format!("func ({receiver} ").as_bytes())
+            }
+        };
+        owner.filter(|_| is_member)
+    }
+
+    /// Whether a method can call another of its type without a receiver.
+    pub(super) fn has_implicit_this(&self) -> bool {
+        matches!(self.language.family(), Language::Java | Language::CSharp | Language::Ruby)
     }
 
     /// Splits a range at the separators outside brackets and strings, and trims the parts.

@@ -319,6 +319,26 @@ fn line_can_take_two_locks() {
 }
 
 #[test]
+fn type_calls_its_own_helper() {
+    let python = |name: &str| {
+        format!(
+            "class {name}:\n    def with_lock(self, id, work):\n        with redis.lock(f'{name}:{{id}}'):\n            work()\n    \
+             def run(self, x):\n        self.with_lock(x, f)\n"
+        )
+    };
+    let go = |name: &str| {
+        format!(
+            "func (s *{name}) withLock(id string, work func()) {{\n\tredsync.NewMutex(\"{name}:\" + id)\n}}\n\
+             func (s *{name}) Run(x string) {{\n\ts.withLock(x, f)\n}}\n"
+        )
+    };
+    for (file, code) in [("a.py", ["A", "B"].map(python).concat()), ("a.go", ["A", "B"].map(go).concat())] {
+        assert_eq!(identities(&[(file, &code)]), ["Redis:A:{}", "Redis:B:{}"], "{code}");
+        assert!(sites(&[(file, &code)]).iter().all(|site| site.helpers.len() == 1), "{code}");
+    }
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
