@@ -24,6 +24,16 @@ pub(super) enum Certainty {
     Configured,
 }
 
+/// What a call does with its lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Takes,
+    /// It acquires, renews or releases a lock that another call names.
+    Secondary,
+    /// Only the name of its function says that it is secondary.
+    NamedSecondary,
+}
+
 /// A call of a library or of a helper.
 pub(super) struct Call {
     pub(super) file: FileId,
@@ -43,8 +53,7 @@ pub(super) struct Call {
     pub(super) helper: Option<Helper>,
     /// Whether that helper has a known caller.
     pub(super) is_used: bool,
-    /// Whether it acquires, renews or releases a lock that another call names.
-    pub(super) is_secondary: bool,
+    pub(super) role: Role,
 }
 
 impl Call {

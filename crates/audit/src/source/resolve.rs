@@ -14,7 +14,7 @@ use fencedlock_catalog::{
 
 use super::{
     api::LockApi,
-    call::{Call, CallId, Certainty, MAX_DEPTH, chain, reached},
+    call::{Call, CallId, Certainty, MAX_DEPTH, Role, chain, reached},
     callers::{CallEvidence, Caller},
     clients::ProjectClients,
     codebase::{Codebase, FileId},
@@ -82,6 +82,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
         resolver.follow(next);
         next += 1;
     }
+    resolver.keep_untaken_locks();
     let explained = resolver.explained();
     let from_patterns = unconfirmed.into_iter().enumerate().filter_map(|(count, (file, found))| {
         resolver.possible_lock(file, found, &explained, count < MAX_FOLLOWED_POSSIBLE_LOCKS)
@@ -280,8 +281,13 @@ impl Resolver<'_> {
         let text = self.codebase.text(file);
         let scope = text.scope(end);
         let topic = scope.owner.unwrap_or_else(|| self.codebase.topic(file));
-        let is_secondary = is_match(&RELEASE, &text.bare[arguments.end..])
-            || scope.function.is_some_and(|function| names::is_other_operation(&function, &topic));
+        let role = if is_match(&RELEASE, &text.bare[arguments.end..]) {
+            Role::Secondary
+        } else if scope.function.is_some_and(|function| names::is_other_operation(&function, &topic)) {
+            Role::NamedSecondary
+        } else {
+            Role::Takes
+        };
         Call {
             file,
             end,
@@ -295,7 +301,7 @@ impl Resolver<'_> {
             reaches: Vec::new(),
             helper: None,
             is_used: false,
-            is_secondary,
+            role,
         }
     }
 
@@ -326,11 +332,13 @@ impl Resolver<'_> {
 
     /// Adds the callers of the helper around a call, if there is one.
     fn follow(&mut self, id: CallId) {
-        self.calls[id].is_secondary |= self.uses_handle(&self.calls[id]);
+        if self.uses_handle(&self.calls[id]) {
+            self.calls[id].role = Role::Secondary;
+        }
         let call = &self.calls[id];
         // An election runs for the whole process, whoever starts it.
         let is_election = &*call.api.store == "Lease" && call.name.is_specific();
-        if call.is_secondary || is_election || chain(&self.calls, id).count() == MAX_DEPTH {
+        if call.role != Role::Takes || is_election || chain(&self.calls, id).count() == MAX_DEPTH {
             return;
         }
         let Some(helper) =
@@ -353,6 +361,21 @@ impl Resolver<'_> {
             self.calls[id].is_used = self.calls[first].is_used;
         }
         self.calls[id].helper = Some(helper);
+    }
+
+    /// Overrules the name of a function, such as `refresh_prices` in `lock_jobs.py`, if no other call takes its lock.
+    fn keep_untaken_locks(&mut self) {
+        let taking = || self.calls.iter().filter(|call| call.role == Role::Takes);
+        let shapes: HashSet<_> = taking().map(|call| call.name.shape()).collect();
+        let stores: HashSet<_> = taking().map(|call| call.api.store.clone()).collect();
+        for call in self.calls.iter_mut().filter(|call| call.role == Role::NamedSecondary) {
+            let has_name = call.name.is_resolved() && call.kind != CallKind::Row;
+            let is_taken =
+                if has_name { shapes.contains(&call.name.shape()) } else { stores.contains(&call.api.store) };
+            if !is_taken {
+                call.role = Role::Takes;
+            }
+        }
     }
 
     /// Records a call of the helper around `inner`. Returns false if a library explains the call better.
@@ -450,7 +473,7 @@ impl Resolver<'_> {
     /// Selects the sites: the calls outside helpers, and one call for each helper that no site goes through.
     /// Returns them and the other calls.
     fn select_sites(&self, clients: &ProjectClients) -> (Vec<LockSite>, Vec<LockSite>) {
-        let takes_lock = |id: &CallId| !self.calls[*id].is_secondary;
+        let takes_lock = |id: &CallId| self.calls[*id].role == Role::Takes;
         let is_outermost = |call: &Call| call.helper.is_none() || !call.is_used && !call.is_generic();
         let all = || (0..self.calls.len()).filter(takes_lock);
         let mut sites: HashMap<_, _> =

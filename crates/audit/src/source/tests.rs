@@ -339,6 +339,14 @@ fn type_calls_its_own_helper() {
 }
 
 #[test]
+fn function_that_is_named_like_a_release_hides_only_a_lock_that_another_takes() {
+    let refresh = "def refresh_prices():\n    with redis.lock('prices'):\n        work()\n";
+    let with = |name: &str| found(&[("lock_jobs.py", &format!("{refresh}redis.lock('{name}')"))]);
+    assert_eq!(with("orders"), ["lock_jobs.py:2 prices", "lock_jobs.py:4 orders"]);
+    assert_eq!(with("prices"), ["lock_jobs.py:4 prices"]);
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
