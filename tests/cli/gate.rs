@@ -256,6 +256,28 @@ fn unknown_code_is_a_possible_lock_until_its_line_confirms_or_dismisses_it() {
 }
 
 #[test]
+fn one_line_confirms_or_dismisses_the_method_of_one_class() {
+    let job = |class: &str, key: &str| {
+        format!(
+            "class {class}\n  def perform\n    work if redis.set('{key}', 1, nx: true, ex: 60)\n  end\nend\n"
+        )
+    };
+    let project = Project::new(&[("a.rb", &job("Mail", "digest")), ("b.rb", &job("Pay", "payout"))]);
+    assert_eq!(possible(&project), ["Mail.perform digest", "Pay.perform payout"]);
+    project.write(".fencedlock.yaml", "notLocks: [Mail.perform]");
+    assert_eq!(possible(&project), ["Pay.perform payout"]);
+    project.write(".fencedlock.yaml", "wrappers: [{call: Mail.perform, lock: Redis}]");
+    assert_eq!(possible(&project), ["Pay.perform payout"]);
+    assert_eq!(ids(&project), ["Redis:digest"]);
+}
+
+#[test]
+fn known_lock_hides_no_other_call_with_a_key() {
+    let code = "def a():\n    with redis.lock('a', 5):\n        with store.lock('b'):\n            work()";
+    assert_eq!(possible(&Project::new(&[("a.py", code)])), ["store.lock b"]);
+}
+
+#[test]
 fn locks_in_one_process_are_not_possible_locks() {
     let project = Project::new(&[
         (

@@ -13,6 +13,7 @@ use super::{
     label::MAX_OCCURRENCES,
     lexer::SourceText,
     names,
+    patterns::Wrapper,
     syntax::{LazyRegex, compile, is_match},
     template::NameTemplate,
 };
@@ -64,7 +65,7 @@ impl Helper {
         at: usize,
         name: &NameTemplate,
         kind: CallKind,
-        configured: &[&str],
+        configured: &[Wrapper],
     ) -> Option<Self> {
         let text = codebase.text(file);
         let scope = text.scope(at);
@@ -101,9 +102,10 @@ impl Helper {
             {
                 return Some(helper(owner, Usage::Construction, function));
             }
-            let is_helper = configured.contains(&&*function.name)
-                || text.is_helper(function, &topic, at, name)
-                || text.leaves_lock_held(function, at, name, kind);
+            let is_helper =
+                configured.iter().any(|own| own.is_function(scope.owner.as_deref(), &function.name))
+                    || text.is_helper(function, &topic, at, name)
+                    || text.leaves_lock_held(function, at, name, kind);
             is_helper.then(|| helper(&function.name, Usage::Call, function))
         })
     }

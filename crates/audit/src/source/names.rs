@@ -209,6 +209,11 @@ pub(super) fn is_connection(name: &str) -> bool {
     ends_with_any(name, NAMES)
 }
 
+/// Whether unrelated types have methods with this name, such as `run` or `perform`.
+pub(super) fn needs_type(method: &str) -> bool {
+    words(method.trim_end_matches("Async")).len() == 1 && !mentions_lock(method)
+}
+
 /// Whether a name identifies a lock function by itself. In-process mutexes also have `tryLock`.
 pub(super) fn is_distinctive(name: &str) -> bool {
     const COMMON: &[&str] = &[

@@ -3,10 +3,11 @@
 use std::sync::{Arc, OnceLock};
 
 use fencedlock_catalog::systems::{Argument, Language, SourcePattern, catalog};
+use fencedlock_core::util::text::normalized;
 use regex::bytes::{Regex, RegexSet, RegexSetBuilder};
 use serde::Deserialize;
 
-use super::{api::LockApi, syntax::compile};
+use super::{api::LockApi, names, syntax::compile};
 
 /// A project's own function or annotation that takes a lock, as named in `.fencedlock.yaml`.
 #[derive(Clone, Debug, Deserialize)]
@@ -44,6 +45,17 @@ impl Wrapper {
             (self.name == Some(NameArgument::Is(Argument::Position(0))))
                 .then(|| "name: positions start at 1".to_owned())
         }
+    }
+
+    /// Whether it is this function of the type `owner`. `SyncJob.perform` is not the method of any other job.
+    pub(super) fn is_function(&self, owner: Option<&str>, function: &str) -> bool {
+        let mut parts = self.call.rsplit(['.', ':', '@']).filter(|part| !part.is_empty());
+        let is_own = |(receiver, owner): (&str, &str)| {
+            !names::needs_type(function)
+                || names::mentions_lock(owner)
+                || normalized(receiver) == normalized(owner)
+        };
+        parts.next() == Some(function) && parts.next().zip(owner).is_none_or(is_own)
     }
 
     fn pattern(&self) -> SourcePattern {
@@ -107,7 +119,7 @@ type LanguagePatterns = (Vec<Arc<Pattern>>, Option<RegexSet>);
 
 /// The patterns of an audit.
 pub struct Patterns {
-    wrappers: Vec<Wrapper>,
+    pub(super) wrappers: Vec<Wrapper>,
     /// The possible locks that the project has dismissed.
     pub(super) not_locks: Vec<String>,
     by_language: [OnceLock<LanguagePatterns>; Language::COUNT],
@@ -122,11 +134,6 @@ impl Patterns {
     #[must_use]
     pub fn dismissing(self, not_locks: &[String]) -> Self {
         Self { not_locks: not_locks.to_vec(), ..self }
-    }
-
-    /// The names of the wrappers' functions, without their receivers.
-    pub(super) fn wrapper_functions(&self) -> Vec<&str> {
-        self.wrappers.iter().filter_map(|wrapper| wrapper.call.rsplit(['.', ':', '@']).next()).collect()
     }
 
     /// The patterns whose `call` occurs in a file, the most specific first.

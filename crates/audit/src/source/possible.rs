@@ -3,6 +3,7 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, HashMap, HashSet},
+    ops::Range,
 };
 
 use fencedlock_catalog::findings::object::SourceLocation;
@@ -11,9 +12,11 @@ use fencedlock_core::util::text::normalized;
 use super::{
     codebase::{Codebase, FileId},
     dependencies::DependencyFile,
+    lexer::IN_STRING,
     mentions::{self, Mention},
     name::Evaluator,
     names,
+    patterns::Wrapper,
 };
 
 /// The least evidence with which a call is listed.
@@ -86,7 +89,7 @@ pub(super) struct Explained {
     /// The names of the functions that take a known lock for their own work.
     pub(super) functions: HashSet<String>,
     /// The functions that the project has confirmed as wrappers.
-    pub(super) wrappers: HashSet<String>,
+    pub(super) wrappers: Vec<Wrapper>,
     /// The variables and fields that hold a known lock.
     pub(super) handles: HashSet<(FileId, String)>,
 }
@@ -95,13 +98,20 @@ impl Explained {
     fn covers(&self, codebase: &Codebase<'_>, file: FileId, mention: &Mention) -> bool {
         let text = codebase.text(file);
         let scope = text.scope(mention.end);
+        let is_wrapper =
+            |name: &str| self.wrappers.iter().any(|own| own.is_function(scope.owner.as_deref(), name));
+        let is_string = |argument: &Range<usize>| {
+            text.bare[argument.clone()].iter().take(3).any(|byte| *byte == IN_STRING)
+        };
+        let has_own_key =
+            || text.split(mention.arguments.clone().unwrap_or_default(), b',').iter().any(is_string);
         self.lines.contains(&(file, text.line(mention.end)))
             || mention.receiver.as_ref().is_some_and(|name| self.handles.contains(&(file, name.clone())))
-            || scope.function.is_some_and(|function| self.wrappers.contains(&function))
+            || scope.function.as_deref().is_some_and(is_wrapper)
             // A function that receives code may be a helper that was not recognised.
             || self.functions.contains(&mention.function) && !mention.passes_code
             || self.scopes.get(&(file, scope.start)).is_some_and(|is_helper| {
-                *is_helper || !mentions::is_specific(&mention.function) && mention.weight <= PATTERN_WEIGHT + 1
+                *is_helper || !mentions::is_specific(&mention.function) && mention.weight <= PATTERN_WEIGHT + 1 && !has_own_key()
             })
     }
 }

@@ -25,7 +25,7 @@ use super::{
     lexer::{SourceText, is_word},
     name::Evaluator,
     names,
-    patterns::Patterns,
+    patterns::{Patterns, Wrapper},
     possible::{self, Explained, PATTERN_WEIGHT, PossibleKind, PossibleLock, PossibleSite},
     scan::{FileScan, Match},
     site::{LockSite, SourceLocks},
@@ -40,7 +40,7 @@ const MAX_FOLLOWED_POSSIBLE_LOCKS: usize = 50;
 struct Resolver<'a> {
     codebase: &'a Codebase<'a>,
     /// The functions that the configuration names as helpers.
-    configured: Vec<&'a str>,
+    configured: &'a [Wrapper],
     calls: Vec<Call>,
     /// The calls by the end of the called name.
     by_end: HashMap<(FileId, usize), CallId>,
@@ -57,7 +57,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
     let codebase = Codebase::new(files);
     let mut resolver = Resolver {
         codebase: &codebase,
-        configured: patterns.wrapper_functions(),
+        configured: &patterns.wrappers,
         calls: Vec::new(),
         by_end: HashMap::new(),
         by_line: HashMap::new(),
@@ -66,9 +66,8 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
     };
     let matches =
         files.iter().enumerate().flat_map(|(file, scan)| scan.matches.iter().map(move |found| (file, found)));
-    let (certain, unconfirmed): (Vec<_>, Vec<_>) = matches.partition(|(file, found)| {
-        !found.is_possible || resolver.configured.contains(&&*resolver.taker(*file, found))
-    });
+    let (certain, unconfirmed): (Vec<_>, Vec<_>) =
+        matches.partition(|(file, found)| !found.is_possible || resolver.is_confirmed(*file, found));
     for (file, found) in certain {
         resolver.add_match(file, found);
     }
@@ -194,14 +193,24 @@ impl Resolver<'_> {
         (name, if is_command { CallKind::Command } else { CallKind::Other })
     }
 
-    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file.
-    fn taker(&self, file: FileId, found: &Match) -> String {
+    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file. A method
+    /// with a common name also has its class.
+    fn taker(&self, file: FileId, found: &Match) -> (Option<String>, String) {
         let scope = self.codebase.text(file).scope(found.end);
-        scope.function.or(scope.owner).unwrap_or_else(|| {
+        if let Some(function) = scope.function {
+            return (scope.owner.filter(|_| names::needs_type(&function)), function);
+        }
+        let name = scope.owner.unwrap_or_else(|| {
             let stem =
                 identity::file_name(&self.codebase.files[file].name).split('.').next().unwrap_or_default();
             format!("in_{}", names::words(stem).join("_"))
-        })
+        });
+        (None, name)
+    }
+
+    fn is_confirmed(&self, file: FileId, found: &Match) -> bool {
+        let (owner, name) = self.taker(file, found);
+        self.configured.iter().any(|wrapper| wrapper.is_function(owner.as_deref(), &name))
     }
 
     /// Describes a match that may be a lock. With `follow`, that includes the callers of the helper around it.
@@ -241,8 +250,9 @@ impl Resolver<'_> {
                     .map(|caller| site(caller.file, caller.end, &self.bind(&helper, &name, kind, &caller))),
             );
         }
+        let (owner, taker) = self.taker(file, found);
         Some(PossibleLock {
-            name: self.taker(file, found),
+            name: owner.into_iter().chain([taker]).collect::<Vec<_>>().join("."),
             kind: PossibleKind::Call,
             store: found.pattern.definition.lock.clone(),
             has_arguments: true,
@@ -252,9 +262,8 @@ impl Resolver<'_> {
     }
 
     fn explained(&self) -> Explained {
-        let mut explained =
-            Explained { lines: self.by_line.keys().copied().collect(), ..Explained::default() };
-        explained.wrappers.extend(self.configured.iter().map(|name| (*name).to_owned()));
+        let (lines, wrappers) = (self.by_line.keys().copied().collect(), self.configured.to_vec());
+        let mut explained = Explained { lines, wrappers, ..Explained::default() };
         for call in &self.calls {
             let scope = self.codebase.text(call.file).scope(call.end);
             if let Some(function) = scope.function {
@@ -342,7 +351,7 @@ impl Resolver<'_> {
             return;
         }
         let Some(helper) =
-            Helper::around(self.codebase, call.file, call.end, &call.name, call.kind, &self.configured)
+            Helper::around(self.codebase, call.file, call.end, &call.name, call.kind, self.configured)
         else {
             return;
         };
