@@ -469,6 +469,8 @@ fn certain_faults_come_first() {
                    function warm($own = new LockFactory(new InMemoryStore())) {}";
     let job = "<?php\nfunction run(LockFactory $locks) { $locks->createLock('job'); }";
     let injected = Project::new(&[("Cache.php", default), ("Job.php", job)]);
+    assert!(!table(&injected).contains("excludes"));
+    injected.write("Job.php", &format!("{default}{}", job.trim_start_matches("<?php")));
     assert!(table(&injected).contains("excludes"));
     injected.write("config/locks.php", "<?php\nreturn ['lock_store' => Lock\\Store\\RedisStore::class];");
     assert!(!table(&injected).contains("excludes"));
@@ -480,6 +482,35 @@ fn certain_faults_come_first() {
         ("known", &format!(r#"{{"version": 1, "findings": [{entry}]}}"#)),
     ]);
     assert_eq!(project.audit(&["--fail-on", "info", "--baseline", "known"]).code, 0);
+}
+
+#[test]
+fn lock_excludes_nobody_only_if_the_code_leaves_no_doubt() {
+    let local = "CACHES = {'default': {'BACKEND': 'django.core.cache.backends.locmem.LocMemCache'}}\n";
+    let (job, settings) = (("a.py", "cache.add('lock:a', 1, 60)"), ("settings.py", local));
+    let fake = "r = fakeredis.FakeRedis()\nr.lock('a', 5)";
+    let has_fault = |files: &[(&str, &str)]| {
+        let text = table(&Project::new(files));
+        assert!(text.contains("UNDECLARED LOCK"), "{text}");
+        text.contains("excludes nobody")
+    };
+    assert!(has_fault(&[job, settings]) && has_fault(&[("a.py", fake)]));
+    let in_branch = format!("if DEBUG:\n    {local}");
+    let cases: &[&[(&str, &str)]] = &[
+        &[job, settings, ("production.py", "CACHES.update(shared())")],
+        &[job, ("settings.py", &in_branch)],
+        &[job, ("dev/settings.py", local)],
+        &[job, ("staging.py", local)],
+        &[job, ("other/settings.py", local), ("other/requirements.txt", "django")],
+        &[("a.py", "cache = caches['locks']\ncache.add('lock:a', 1, 60)"), settings],
+        &[("a.py", "cache = redis.Redis()\ncache.lock('a', 60)"), settings],
+        &[("a.py", "r = fakeredis.FakeRedis() if TESTING else redis.Redis()\nr.lock('a', 5)")],
+        &[("a.py", "r = fakeredis.FakeRedis()\nr = redis.from_url(url)\nr.lock('a', 5)")],
+        &[("a.py", "redis.lock(f'job:{number or uuid4()}')")],
+    ];
+    for files in cases {
+        assert!(!has_fault(files), "{files:?}");
+    }
 }
 
 #[test]

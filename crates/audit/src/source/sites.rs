@@ -82,7 +82,7 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
             name: call.name.show(),
             function: text.function_name(call.end),
             expiry: call.expiry.as_ref().and_then(Expiry::duration),
-            fault: self.faults.of(library.file, library.end, &call.api, &call.name),
+            fault: self.faults.of(library, &call.name, self.projects),
             clients: self.clients(call),
             own,
             helpers: reached.into_iter().map(|id| self.reference(id)).collect(),
