@@ -304,6 +304,8 @@ fn files_are_read_or_listed_and_tests_are_counted() {
     let project = Project::new(&[
         ("bin/sweep", "#!/usr/bin/env ruby\nJob.with_advisory_lock('sweep') { work }"),
         ("bin/rotate", "#!/usr/bin/perl\n"),
+        ("bin/close.daily", "#!/usr/bin/env python3\nredis.lock('close')"),
+        ("bin/close.bat", ""),
         ("LICENSE", "redis.lock('text')"),
         ("app/ab_test.py", "redis.lock('experiment')"),
         ("speed-test/LoadTest.java", "redisson.getLock(\"load\");"),
@@ -313,8 +315,9 @@ fn files_are_read_or_listed_and_tests_are_counted() {
         ("tests/a.py", "redis.lock('a')"),
         ("tests/deep/b.py", ""),
     ]);
-    assert_eq!(ids(&project), ["Redis:experiment", "Redis:load", "SQL:sweep"]);
-    assert!(project.audit(&[]).unread().contains("bin/rotate"));
+    assert_eq!(ids(&project), ["Redis:close", "Redis:experiment", "Redis:load", "SQL:sweep"]);
+    let unread = project.audit(&[]).unread();
+    assert!(unread.contains("bin/rotate") && unread.contains("bin/close.bat"), "{unread}");
     assert!(table(&project).contains("Skipped as tests: 5 files"));
 }
 

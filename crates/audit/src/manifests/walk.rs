@@ -289,7 +289,13 @@ impl<'a> Walk<'a> {
                 read_file(&child, FileOrigin { is_patch, ..origin }, self.sender)?;
             } else if kind.is_file() {
                 let below = child.strip_prefix(root).unwrap_or(&child);
-                let name = if foreign.is_none() { selected_as(&child, below) } else { below.to_owned() };
+                let may_be_script =
+                    foreign.is_none() && !(self.selection.other_files)(Path::new(&file_name), origin);
+                let name = if may_be_script && is_script(&child) {
+                    below.with_extension("sh")
+                } else {
+                    below.to_owned()
+                };
                 if (self.selection.other_files)(&name, origin) && is_own() {
                     self.empty.remove(root);
                     self.send(&child, ChunkContent::OtherFile(child.clone()), origin);
@@ -353,18 +359,19 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// The `name` by which a file is selected. A script without an extension counts as a shell script.
+/// The `name` by which a file that the user names is selected. A script without an extension counts as a shell script.
 fn selected_as(file: &Path, name: &Path) -> PathBuf {
-    let is_script = || {
-        let mut start = [0; 2];
-        // Opening a FIFO would block, and reading it would consume its input.
-        file.is_file()
-            && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
-            && start == *b"#!"
-    };
     let may_be_script =
         name.extension().is_none_or(|extension| ["cgi", "fcgi", "cron"].iter().any(|own| extension == *own));
-    if may_be_script && is_script() { name.with_extension("sh") } else { name.to_owned() }
+    if may_be_script && is_script(file) { name.with_extension("sh") } else { name.to_owned() }
+}
+
+fn is_script(file: &Path) -> bool {
+    let mut start = [0; 2];
+    // Opening a FIFO would block, and reading it would consume its input.
+    file.is_file()
+        && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == *b"#!"
 }
 
 fn is_named_like_a_manifest(path: &Path) -> bool {

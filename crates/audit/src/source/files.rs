@@ -57,13 +57,13 @@ pub fn kind_of(path: &Path) -> Option<SourceKind> {
         "cs" => SourceKind::Supported(Language::CSharp),
         "php" | "phtml" => SourceKind::Supported(Language::Php),
         other if PHP_EXTENSIONS.contains(&other) => SourceKind::Supported(Language::Php),
-        "sql" => SourceKind::Supported(Language::Sql),
+        "sql" | "psql" | "pgsql" => SourceKind::Supported(Language::Sql),
         "xml" if is_mapper(path) => SourceKind::Supported(Language::Xml),
-        "sh" | "bash" | "zsh" | "ksh" => SourceKind::Unsupported("shell scripts"),
-        "ps1" => SourceKind::Unsupported("PowerShell"),
+        "sh" | "bash" | "zsh" | "ksh" | "fish" | "bat" | "cmd" => SourceKind::Unsupported("shell scripts"),
+        "ps1" | "psm1" => SourceKind::Unsupported("PowerShell"),
         "ex" | "exs" => SourceKind::Unsupported("Elixir"),
         "erl" => SourceKind::Unsupported("Erlang"),
-        "scala" => SourceKind::Unsupported("Scala"),
+        "scala" | "sc" => SourceKind::Unsupported("Scala"),
         "groovy" => SourceKind::Unsupported("Groovy"),
         "clj" | "cljc" => SourceKind::Unsupported("Clojure"),
         "c" | "cc" | "cpp" | "cxx" => SourceKind::Unsupported("C and C++"),
@@ -71,7 +71,9 @@ pub fn kind_of(path: &Path) -> Option<SourceKind> {
         "lua" => SourceKind::Unsupported("Lua"),
         "fs" | "fsx" | "vb" => SourceKind::Unsupported("F# and Visual Basic"),
         "swift" | "dart" | "hs" | "ml" | "cr" | "nim" | "zig" | "jl" | "r" | "R" | "coffee" | "gleam"
-        | "tcl" => SourceKind::Unsupported("this language"),
+        | "tcl" | "vue" | "svelte" | "astro" | "razor" | "cshtml" | "jsp" | "ipynb" => {
+            SourceKind::Unsupported("this language")
+        }
         _ => return None,
     })
 }

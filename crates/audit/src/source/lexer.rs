@@ -213,7 +213,10 @@ impl<'a> SourceText<'a> {
         let mut from = 0;
         while let Some(start) = memmem::find(&self.bare[from..], b"#[cfg(test)]").map(|at| from + at) {
             let Some(body) = memchr::memchr2(b'{', b';', &self.bare[start..]) else { return };
-            from = self.closing_bracket(start + body, usize::MAX).unwrap_or(self.raw.len());
+            from = match self.bare[start + body] {
+                b';' => start + body,
+                _ => self.closing_bracket(start + body, usize::MAX).unwrap_or(self.raw.len()),
+            };
             self.blank(start, from);
         }
         self.brackets.take();

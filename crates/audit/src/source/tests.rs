@@ -347,6 +347,12 @@ fn function_that_is_named_like_a_release_hides_only_a_lock_that_another_takes() 
 }
 
 #[test]
+fn rust_code_after_an_item_for_tests_is_read() {
+    let code = "#[cfg(test)]\nmod tests;\nfn f() {\n    query(\"select pg_advisory_lock(7)\");\n}";
+    assert_eq!(found(&[("a.rs", code)]), ["a.rs:4 7"]);
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
