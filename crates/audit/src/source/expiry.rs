@@ -180,7 +180,7 @@ impl Codebase<'_> {
     fn product(&self, file: FileId, range: Range<usize>, depth: u8) -> Option<Expiry> {
         static TOKEN: LazyRegex = LazyLock::new(|| {
             compile(
-                r#"(\d[\d_]*(?:\.\d+)?)[a-zA-Z]*|([$@]?[A-Za-z_]\w*(?:(?:\.|::|->)[A-Za-z_]\w*)*)|["']([^"']*)["']|[-+/?|\[]"#,
+                r#"(\d[\d_]*(?:\.\d+)?(?:e\d+)?)[a-zA-Z]*|([$@]?[A-Za-z_]\w*(?:(?:\.|::|->)[A-Za-z_]\w*)*)|["']([^"']*)["']|[-+/?|%\[]|\*\*|<<|\.\d"#,
             )
         });
         /// The names that convert a value, or qualify a unit.

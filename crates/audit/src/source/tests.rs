@@ -353,6 +353,16 @@ fn rust_code_after_an_item_for_tests_is_read() {
 }
 
 #[test]
+fn expiry_is_unknown_unless_it_is_a_product() {
+    for (timeout, seconds) in
+        [("2 * 10", Some(20)), ("1e3", Some(1000)), ("2**10", None), ("1 << 4", None), (".5", None)]
+    {
+        let expiry = sites(&[("a.py", &format!("redis.lock('a', timeout={timeout})"))])[0].expiry;
+        assert_eq!(expiry.map(|expiry| expiry.as_secs()), seconds, "{timeout}");
+    }
+}
+
+#[test]
 fn carriage_returns_end_lines() {
     assert_eq!(found(&[("a.py", "# jobs\rredis.lock('a')\r\nredis.lock('b')")]), ["a.py:2 a", "a.py:3 b"]);
 }
