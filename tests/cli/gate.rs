@@ -408,6 +408,17 @@ fn audit_and_init_give_one_answer_on_fencing() {
 }
 
 #[test]
+fn client_that_no_library_serves_gets_no_init() {
+    for (source, dependencies) in [
+        (("a.ts", "redlock.acquire(['a'], 5);"), ("package.json", r#"{"@supabase/postgrest-js": "1"}"#)),
+        (("A.java", "redisson.getLock(\"a\");"), ("pom.xml", "<artifactId>vertx-pg-client</artifactId>")),
+    ] {
+        let text = table(&Project::new(&[source, dependencies]));
+        assert!(text.contains("UNDECLARED LOCK") && !text.contains("fencedlock init"), "{text}");
+    }
+}
+
+#[test]
 fn singleton_gets_init_only_if_it_uses_a_database() {
     let project = repository("init-for-a-media-server");
     assert!(!table(&project).contains("fencedlock init"));

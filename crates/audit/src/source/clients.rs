@@ -41,7 +41,7 @@ pub(super) enum Client {
 const NAMES: &[(Client, &str)] = &[
     (
         Client::Postgres,
-        r#"postg(?:res|is)|psycopg|asyncpg|pg8000|jackc/pgx|lib/pq|pgsql|(?:^|["'/-])pg(?:$|["'/-])"#,
+        r#"postg(?:res(?:[^t]|$)|is)|psycopg|asyncpg|pg8000|jackc/pgx|lib/pq|pgsql|(?:^|["'/-])pg(?:$|["'/-])"#,
     ),
     (Client::MySql, "mysql|mariadb|asyncmy|trilogy"),
     (Client::MongoDb, r"(?:\b|py)mongo"),
@@ -64,7 +64,7 @@ const NAMES: &[(Client, &str)] = &[
     ),
     (
         Client::OtherDriver,
-        r"pg8000|aiomysql|asyncmy|mysql.connector(?:$|.python|\s)|r2dbc|(?:^|use )(?:sqlx|diesel|sea.orm)",
+        r"pg8000|aiomysql|asyncmy|mysql.connector(?:$|.python|\s)|r2dbc|vertx.(?:pg|mysql)|(?:^|use )(?:sqlx|diesel|sea.orm)",
     ),
 ];
 
