@@ -47,5 +47,5 @@ pub fn write(
     filter: &Filter,
     mode: PageMode,
 ) -> io::Result<()> {
-    out.write_all(render(assessment, &Coverages::default(), now, filter, mode).as_bytes())
+    out.write_all(render(assessment, &Coverages::default(), &[], now, filter, mode).as_bytes())
 }

@@ -252,7 +252,9 @@ fn unknown_code_is_a_possible_lock_until_its_line_confirms_or_dismisses_it() {
         project.write(".fencedlock.yaml", &format!("notLocks: [{}]", names.join(", ")));
         assert!(table(&project).starts_with("No lock was found."), "{expected}");
     }
-    assert!(possible(&repository("unknown-library")).contains(&"cirello.io/pglock".to_owned()));
+    let project = repository("unknown-library");
+    assert!(possible(&project).contains(&"cirello.io/pglock".to_owned()));
+    assert!(String::from_utf8(project.run(&["-o", "html"]).stdout).unwrap().contains("notLocks: [locks.Do]"));
 }
 
 #[test]

@@ -16,10 +16,7 @@ use fencedlock_rules::{
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Condition, jiff::Timestamp};
 
 use super::accounts::{Boundaries, ByName, FencedAccounts, Locks, qualified};
-use crate::{
-    inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions},
-    source::PossibleLock,
-};
+use crate::inventory::{Inventory, WorkloadTraits, leases::LeaseTransitions};
 
 /// What the guards cover, where that is known, by namespace and name.
 #[derive(Debug, Default)]
@@ -34,7 +31,6 @@ pub struct Coverages {
     reasons: ByName<String>,
     pub(crate) transitions: LeaseTransitions,
     pub(crate) traits: WorkloadTraits,
-    pub(crate) possible_locks: Vec<PossibleLock>,
 }
 
 impl Coverages {

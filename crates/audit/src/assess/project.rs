@@ -61,7 +61,7 @@ impl Project {
                 locks.filter(|item| matches!(item, AuditItem::Lock(_))).filter_map(AuditItem::identity);
             baseline.rename_locks(locks.map(|(id, place)| (origins.of(id, place), id)));
         }
-        let (mut result, mut coverages) = if is_rendered {
+        let (mut result, coverages) = if is_rendered {
             evaluate_each(&self.environments, &options)
         } else {
             input(self.environments.pop().unwrap_or_default().items).evaluate_objects(&options)
@@ -77,7 +77,6 @@ impl Project {
             }
         }
         record_source_findings(&mut result.findings, survey, options.now);
-        coverages.possible_locks.clone_from(&survey.possible);
         if let Some(baseline) = &mut options.baseline {
             let ambiguous = source_baseline::identify(baseline, survey).into_iter();
             result

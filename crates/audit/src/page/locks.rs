@@ -20,6 +20,7 @@ use super::{
 use crate::{
     assess::{coverage::Coverages, input::Assessment},
     inventory::is_undeclared,
+    source::PossibleLock,
 };
 
 /// Up to this number of locks, their timelines start expanded.
@@ -32,6 +33,7 @@ const PAGE_SIZE: usize = 200;
 pub fn render(
     assessment: &Assessment,
     coverages: &Coverages,
+    possible: &[PossibleLock],
     now: Timestamp,
     filter: &Filter,
     mode: PageMode,
@@ -65,7 +67,7 @@ pub fn render(
     });
     other_findings.retain(|located| filter.matches_finding(&located.object, &located.finding.message));
     let context = PageContext { coverages, now, mode, is_short: locks.len() <= SHORT_PAGE };
-    let body = content(&locks, &other_findings, filter, &context);
+    let body = content(&locks, &other_findings, possible, filter, &context);
     document::render(&title, mode, &header, &body).into_string()
 }
 
@@ -83,6 +85,7 @@ fn namespaces(assessment: &Assessment) -> BTreeSet<&str> {
 fn content(
     locks: &[LockView<'_>],
     other_findings: &[&LocatedFinding],
+    possible: &[PossibleLock],
     filter: &Filter,
     context: &PageContext<'_>,
 ) -> Markup {
@@ -110,7 +113,7 @@ fn content(
                 }
             }
         }
-        (super::possible::render(&context.coverages.possible_locks))
+        (super::possible::render(possible))
         @if locks.is_empty() && filter.is_set() { p { "No lock matches this filter." } }
         @if locks.len() > limit { (pagination(filter, locks.len(), offset)) }
     }

@@ -48,7 +48,7 @@ fn assess(objects: &[Value], is_cluster: bool) -> Assessment {
 }
 
 fn page(assessment: &Assessment, filter: &str, mode: PageMode) -> String {
-    render(assessment, &Coverages::default(), now(), &Filter::from_query(filter), mode)
+    render(assessment, &Coverages::default(), &[], now(), &Filter::from_query(filter), mode)
 }
 
 fn lock(name: &str, class: &str, purpose: &str, boundaries: &[&str], status: &Value) -> Value {
@@ -536,5 +536,5 @@ fn cluster_page(objects: &[Value], filter: &str, mode: PageMode) -> String {
     // The sample has no operator, and so no heartbeat.
     assessment.unread.clear();
     assessment.is_old = false;
-    render(&assessment, &coverages, now(), &Filter::from_query(filter), mode)
+    render(&assessment, &coverages, &[], now(), &Filter::from_query(filter), mode)
 }

@@ -61,7 +61,8 @@ impl AuditReport<'_> {
             Format::PolicyReport => writeln!(out, "{}", policy_report::render(result, options.now)?),
             Format::Html => {
                 let filter = Filter::default();
-                let page = page::render(result, coverages, options.now, &filter, PageMode::File);
+                let page =
+                    page::render(result, coverages, &survey.possible, options.now, &filter, PageMode::File);
                 out.write_all(page.as_bytes())
             }
         }

@@ -77,7 +77,7 @@ impl UiServer {
         let evaluated = self.assessment().await?;
         let render = move || {
             let (assessment, coverages) = &*evaluated;
-            page::render(assessment, coverages, Timestamp::now(), &filter, PageMode::Served)
+            page::render(assessment, coverages, &[], Timestamp::now(), &filter, PageMode::Served)
         };
         spawn_blocking(render).await
     }
