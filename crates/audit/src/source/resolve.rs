@@ -112,7 +112,7 @@ impl Resolver<'_> {
                 && other.pattern.api.library == pattern.api.library
                 && arguments.contains(&other.end)
         });
-        if !has_receiver || has_sql {
+        if !has_receiver || has_sql || self.by_end.contains_key(&(file, *end)) {
             return;
         }
         let (name, kind) = self.name_of(file, found);
