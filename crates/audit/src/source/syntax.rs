@@ -67,6 +67,7 @@ impl SourceText<'_> {
             Some(open + 1..close)
         };
         match (self.language, rest) {
+            (Language::Ruby, [b'!' | b'?', b'!' | b'?', ..]) => Some(at..at),
             (Language::Ruby, [b'!' | b'?', ..]) => self.argument_list(at + 1).or(Some(at..at)),
             (_, [b'(', ..]) | (Language::Go | Language::Rust, [b'{', ..]) => between(at),
             (Language::Java | Language::Kotlin | Language::TypeScript | Language::CSharp, [b'<', ..]) => {

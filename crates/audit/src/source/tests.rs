@@ -368,6 +368,11 @@ fn carriage_returns_end_lines() {
 }
 
 #[test]
+fn many_marks_after_a_ruby_method_need_no_stack() {
+    assert_eq!(found(&[("a.rb", &format!("Job.with_advisory_lock{}", "!".repeat(1 << 20)))]), ["a.rb:1 ?"]);
+}
+
+#[test]
 fn every_unclosed_call_is_found() {
     assert_eq!(found(&[("a.py", &"redis.lock(KEY,\n".repeat(1000))]).len(), 1000);
 }
