@@ -621,9 +621,9 @@ spec:
                           maxLength: 8192
                           type: string
                         spec:
-                          description: >-
-                            Fields to add to the spec of the object that has the problem, as JSON. A list
-                            extends the existing one.
+                          description: |-
+                            Fields to add to the spec of the object that has the problem, as JSON. A list extends the existing one,
+                            and null removes a field.
                           maxLength: 8192
                           type: string
                         sql:
