@@ -55,25 +55,32 @@ const MAX_ERRORS: usize = 20;
 /// Returns the schema violations in `object`, in field order. The result is empty if the object is valid or
 /// `kind` is not a fencedlock kind. The status is ignored, because users do not write it.
 pub fn check(kind: &str, object: &Value) -> Vec<FieldError> {
+    match object.get("spec") {
+        Some(spec) => check_spec(kind, spec.clone()),
+        None if SCHEMAS.contains_key(kind) => {
+            vec![FieldError { path: "spec".into(), message: "is required".into() }]
+        }
+        None => Vec::new(),
+    }
+}
+
+/// Like [`check`], for the spec alone.
+pub fn check_spec(kind: &str, spec: Value) -> Vec<FieldError> {
     let Some(compiled) = SCHEMAS.get(kind) else {
         return Vec::new();
     };
     let mut errors = Vec::new();
-    match object.get("spec") {
-        Some(spec) => walk("spec", &compiled.spec, spec, &mut errors),
-        None => errors.push(FieldError { path: "spec".into(), message: "is required".into() }),
-    }
+    walk("spec", &compiled.spec, &spec, &mut errors);
     if errors.is_empty() {
-        errors = cel_errors(compiled, object);
+        errors = cel_errors(compiled, spec);
     }
     errors.truncate(MAX_ERRORS);
     errors
 }
 
-/// Evaluates the CEL rules on a structurally valid object. Like the API server, it first drops nulls and
+/// Evaluates the CEL rules on a structurally valid spec. Like the API server, it first drops nulls and
 /// applies defaults.
-fn cel_errors(compiled: &SpecSchema, object: &Value) -> Vec<FieldError> {
-    let mut spec = object.get("spec").cloned().unwrap_or_default();
+fn cel_errors(compiled: &SpecSchema, mut spec: Value) -> Vec<FieldError> {
     fill_defaults(&compiled.spec, &mut spec);
     let mut errors = Vec::new();
     let mut refuse = |path: &str, message: &str| {

@@ -50,7 +50,7 @@ where
     }
     let (mut value, additions): (Value, Value) = serde_json::from_str(&text).unwrap_or_default();
     merge_additions(&mut value, additions);
-    let errors = schema::check(&K::kind(&()), &serde_json::json!({ "spec": value }));
+    let errors = schema::check_spec(&K::kind(&()), value);
     cache.derived(key, |notes| notes.schema_errors = Some((hash, errors.clone().into())));
     errors
 }
