@@ -31,9 +31,9 @@ pub(super) enum Client {
     External,
     Prisma,
     PrismaPgAdapter,
-    /// A driver that a worker library supports.
+    /// A driver that a worker library fences automatically.
     SupportedDriver,
-    /// A driver for PostgreSQL or MySQL that no worker library supports.
+    /// Any other driver for PostgreSQL or MySQL.
     OtherDriver,
 }
 
