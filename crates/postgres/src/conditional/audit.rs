@@ -1,8 +1,12 @@
 //! Audits the privileges around a conditional update, for examinations and polls.
 
-use fencedlock_core::api::{ConditionalUpdate, WritesPerEpoch};
-use fencedlock_rules::{finding::Finding, statement, statement::Statement};
-use fencedlock_store::StoreError;
+use fencedlock_core::api::{ConditionalUpdate, LimitName, WritesPerEpoch};
+use fencedlock_rules::{
+    finding::{Finding, Findings, Reason},
+    statement,
+    statement::Statement,
+};
+use fencedlock_store::{StoreError, proof::limit_detail};
 use futures::{FutureExt, future::BoxFuture};
 
 use super::{other_writers, table};
@@ -50,6 +54,23 @@ impl StatementAudit {
         let not_durable = table::durability_problem(session, &installed.tables, &spec.writer_roles).await?;
         let definitions = table::digest(session, &installed.tables, declared).await?;
         Ok(Self { bypasses, epoch_writers: paths.epoch_writers, not_durable, exemptions, definitions })
+    }
+
+    /// The findings as examinations and diagnoses report them.
+    pub(super) fn results(&self, fence_column: &str) -> Findings {
+        let mut findings: Findings = self.bypasses.iter().cloned().collect();
+        findings.advise(self.exemptions.problems());
+        findings.add(&Reason::NotDurable, self.not_durable.clone());
+        findings.add_notes(self.exemptions.notes());
+        if let Some(role) = self.epoch_writers.first() {
+            let detail = format!(
+                "role {role:?} may update {fence_column:?} to any epoch with any statement: {}. Accept this limit, or \
+                 use the managed guard",
+                limit_detail(LimitName::EpochNotBounded)
+            );
+            findings.push(Finding::limit(LimitName::EpochNotBounded, detail));
+        }
+        findings
     }
 
     /// The findings as polls compare them.

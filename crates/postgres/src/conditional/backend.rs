@@ -3,19 +3,23 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use fencedlock_core::api::{
-    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, LimitName, PostgresBoundary,
-    WritesPerEpoch,
+    BoundarySpecAdditions, ConditionalUpdate, Contract, GuardMode, PostgresBoundary, Problem, ProblemExt,
+    WritesPerEpoch, conditions::reason,
 };
 use fencedlock_rules::{
+    SetupFault,
     finding::{Finding, Obstacle, Reason},
     statement,
     statement::Statement,
+    typos,
+    typos::KnownNames,
 };
 use fencedlock_store::{
     Backend, ChangeCallback, ConnectionSource, Examination, ExamineError, ExamineRequest, Handover,
     Observation, Owner, PollCallback, QueuedExamination, Replication, StoreError, Urgency,
-    proof::{ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, limit_detail, run},
-    scheduler::Schedulers,
+    proof::{ClaimForm, GuardScope, ProbeResults, Profile, examination::KeepPartial, profile_limits, run},
+    replication::ReplicationLog,
+    scheduler::{Schedulers, Work},
     sql_rules::POLL_PERIOD,
 };
 use futures::{FutureExt, future::BoxFuture};
@@ -30,7 +34,7 @@ use super::{
 };
 use crate::{
     BoundaryRef, Database, Session,
-    audit::{bypass, event_triggers, server},
+    audit::{bypass, declared_roles, event_triggers, server},
     connection::settings::ConnectionConfig,
     guard,
     guard::{GuardTemplate, GuardedTable, layout::Layout, names::ObjectNames},
@@ -118,15 +122,15 @@ impl Conditional {
         }
     }
 
-    async fn run_examination(&self, since: Instant) -> Result<Examination, ExamineError> {
+    /// The parsed statement, and the role that the probes write as.
+    fn declaration(&self) -> Result<(Statement, &str), StoreError> {
         let statement = statement::parse(&self.declared, &self.spec.tables, self.writes)
             .map_err(|reason| field_error(format_args!(".statement: {reason}")))?;
         if self.writes == WritesPerEpoch::Sequenced {
             return Err(StoreError::refused(
                 "spec.writesPerEpoch: this version cannot prove a conditional update with a sequence: \
                  declare Once or Many",
-            )
-            .into());
+            ));
         }
         let writer = self.spec.writer_roles.first().ok_or_else(|| {
             StoreError::refused(
@@ -134,6 +138,85 @@ impl Conditional {
                  applications write as",
             )
         })?;
+        Ok((statement, writer.as_str()))
+    }
+
+    /// Reads the fence column of the table that the statement writes.
+    async fn fence_column(
+        &self,
+        session: &Session,
+        installed: &guard::InstalledGuard,
+        statement: &Statement,
+    ) -> Result<table::FenceColumn, ExamineError> {
+        let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
+        let table = installed
+            .tables
+            .iter()
+            .find(is_target)
+            .ok_or_else(|| field_error(".statement: its table does not exist"))?;
+        table::fence_column(session, table, &self.declared).await
+    }
+
+    /// Finds a trigger that may change the fence of rows that are not probed.
+    async fn interfering_trigger(
+        &self,
+        session: &Session,
+        installed: &guard::InstalledGuard,
+        statement: &Statement,
+    ) -> Result<Option<String>, StoreError> {
+        let written: Vec<_> =
+            installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
+        table::interfering_trigger(session, &written, &self.declared).await
+    }
+
+    /// Runs the audits of an examination. It neither runs nor plans the statement, and tells the poller nothing.
+    async fn run_diagnosis(&self) -> Result<Vec<Problem>, StoreError> {
+        let (statement, _) = self.declaration()?;
+        let since = Instant::now();
+        let (session, _turn) = self.database.session(Work::Read, since).await?;
+        let polled = self.polled();
+        let installed = guard::read_without_canary(session.reader(), &polled.template).await?;
+        let known = KnownNames { roles: declared_roles::existing(&session).await?, tables: Vec::new() };
+        let mut problems = typos::of_roles("spec.postgres.writerRoles", &self.spec.writer_roles, &known);
+        if problems.is_empty() {
+            problems = declared_roles::problems(&session, &self.spec).await?;
+        }
+        for missing in &installed.missing {
+            problems.push(Problem::new(reason::TABLE_MISSING, missing.error.to_string()));
+        }
+        // The audits need all roles and tables.
+        if !problems.is_empty() {
+            return Ok(problems);
+        }
+        let column =
+            self.fence_column(&session, &installed, &statement).await.map_err(ExamineError::into_inner)?;
+        let facts = self.database.facts(&session, since).await?;
+        let update = (&statement, &self.declared);
+        let audit =
+            StatementAudit::read(&session, &facts, &polled, &installed, update, &self.exempt_members_of)
+                .await?;
+        let mut findings = audit.results(&self.declared.fence_column);
+        findings.add(&Reason::OwnerRefused, table::column_defects(&column));
+        findings.extend(profile_limits(&self.profile()));
+        let trigger = self.interfering_trigger(&session, &installed, &statement).await?;
+        findings.add(
+            &Reason::Unfinished(Obstacle::failure(None)),
+            trigger.into_iter().chain(unprovable(&statement, &column)),
+        );
+        // A server that hides its standbys must not hide the other problems.
+        match server::inspect(&session, &installed, &ReplicationLog::default()).await {
+            Ok(server) => {
+                findings.add(&Reason::NotDurable, server.not_durable);
+                findings.extend(server.limits);
+            }
+            Err(error) => findings.push(Finding::failed_check(error.to_string(), error.fault())),
+        }
+        self.database.pool.release(session);
+        Ok(findings.diagnosis())
+    }
+
+    async fn run_examination(&self, since: Instant) -> Result<Examination, ExamineError> {
+        let (statement, writer) = self.declaration()?;
         // The session is not reused afterwards, because the application's triggers may have changed its state.
         let (primary, session) = self.database.pool.connect(since).await?;
         session.lock_canary(self.names.advisory_lock_key()).await?;
@@ -141,32 +224,13 @@ impl Conditional {
         let template = &polled.template;
         let installed = guard::read_without_canary(session.reader(), template).await?;
         installed.require_tables().map_err(ExamineError::VoidsProof)?;
-        let is_target = |table: &&GuardedTable| table.is_root && table.spec_index == statement.table;
-        let table = installed
-            .tables
-            .iter()
-            .find(is_target)
-            .ok_or_else(|| field_error(".statement: its table does not exist"))?;
-
-        let column = table::fence_column(&session, table, &self.declared).await?;
-        let StatementAudit { bypasses, epoch_writers, not_durable, exemptions, definitions } = self
+        let column = self.fence_column(&session, &installed, &statement).await?;
+        let audit = self
             .audit(&session, since, &polled, &installed, &statement)
             .await
             .map_err(bypass::audit_failed)?;
-        let mut examination = Examination::begun(self.profile(), String::new(), definitions);
-        examination.findings.extend(bypasses);
-        examination.findings.advise(exemptions.problems());
-        examination.findings.add(&Reason::NotDurable, not_durable);
-        examination.findings.add_notes(exemptions.notes());
-        if let Some(role) = epoch_writers.first() {
-            let detail = format!(
-                "role {role:?} may update {:?} to any epoch with any statement: {}. Accept this limit, or \
-                 use the managed guard",
-                self.declared.fence_column,
-                limit_detail(LimitName::EpochNotBounded)
-            );
-            examination.findings.push(Finding::limit(LimitName::EpochNotBounded, detail));
-        }
+        let mut examination = Examination::begun(self.profile(), String::new(), audit.definitions.clone());
+        examination.findings = audit.results(&self.declared.fence_column);
         let trigger = match self.inspect(&session, since, &installed, &statement, &mut examination).await {
             Ok(trigger) => trigger,
             Err(error) => {
@@ -188,11 +252,9 @@ impl Conditional {
                 return examination.interrupted(error.into(), KeepPartial::Always);
             }
         }
-        let unprovable = table::text_fence_problem(&column)
-            .or_else(|| statement.unprovable.as_ref().map(|reason| format!(" {reason}")));
-        let unprovable = unprovable.map(|reason| field_error(format_args!(".statement{reason}")).to_string());
-        examination.findings.add(&Reason::Unfinished(Obstacle::failure(None)), trigger.or(unprovable));
-        Ok(Examination { exempt_logins: Some(exemptions.logins()), ..examination })
+        let obstacle = trigger.or_else(|| unprovable(&statement, &column));
+        examination.findings.add(&Reason::Unfinished(Obstacle::failure(None)), obstacle);
+        Ok(Examination { exempt_logins: Some(audit.exemptions.logins()), ..examination })
     }
 
     /// Adds the identity and durability of server and tables to `examination`. Returns a trigger that may
@@ -222,9 +284,7 @@ impl Conditional {
                 .to_owned(),
         ]);
         examination.others = self.database.other_guards(session, since, &self.names.boundary).await?;
-        let written: Vec<_> =
-            installed.tables.iter().filter(|table| table.spec_index == statement.table).cloned().collect();
-        table::interfering_trigger(session, &written, &self.declared).await
+        self.interfering_trigger(session, installed, statement).await
     }
 
     /// Audits the privileges, and tells the poller what was examined.
@@ -310,6 +370,13 @@ impl Conditional {
     }
 }
 
+/// Explains why the statement is not proven even if its probes pass.
+fn unprovable(statement: &Statement, column: &table::FenceColumn) -> Option<String> {
+    let cause = table::text_fence_problem(column)
+        .or_else(|| statement.unprovable.as_ref().map(|cause| format!(" {cause}")))?;
+    Some(field_error(format_args!(".statement{cause}")).to_string())
+}
+
 impl Backend for Conditional {
     /// Reports no fence. The fences are in the application's rows, where a writer can set them to any value.
     fn observe(&self) -> BoxFuture<'_, Result<Observation, StoreError>> {
@@ -321,6 +388,15 @@ impl Backend for Conditional {
                       cannot be activated in advance: set spec.contract of the FencedLock to \
                       AfterAcceptance, or use the managed guard";
         futures::future::ready(Err(StoreError::refused(reason.to_owned()))).boxed()
+    }
+
+    /// Only `fencedlock check --filename` asks for the diagnosis.
+    fn can_diagnose(&self, _: Option<SetupFault>) -> bool {
+        false
+    }
+
+    fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
+        self.run_diagnosis().boxed()
     }
 
     /// There is no guard, so nothing refuses the application.

@@ -102,6 +102,16 @@ pub(super) fn type_failures(column: &FenceColumn, parameter: &str, probed: &Prob
     answers
 }
 
+/// The messages of those [`type_failures`] that follow from the column alone.
+pub(super) fn column_defects(column: &FenceColumn) -> Vec<String> {
+    let failures = type_failures(column, "bigint", &ProbeResults::default());
+    let message = |probe: Probe| match failures.of(probe) {
+        Some(Outcome::Failed(_, message)) => Some(message.clone()),
+        _ => None,
+    };
+    Probe::ALL.into_iter().filter_map(message).collect()
+}
+
 /// Explains why a text fence is not proven even if the probes passed. The message follows the field's name.
 pub(super) fn text_fence_problem(column: &FenceColumn) -> Option<String> {
     let is_number = ["bigint", "numeric", "integer", "smallint", "real", "double precision"]

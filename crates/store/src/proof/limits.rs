@@ -3,6 +3,8 @@
 use fencedlock_core::api::LimitName;
 use fencedlock_rules::finding::Finding;
 
+use super::probe::{Probe, ProbeRequirement, Profile, requirement};
+
 /// The default explanation of a limit.
 pub const fn limit_detail(limit: LimitName) -> &'static str {
     match limit {
@@ -39,4 +41,13 @@ pub const fn limit_detail(limit: LimitName) -> &'static str {
 /// A limit with its default explanation.
 pub fn default_limit(name: LimitName) -> Finding {
     Finding::limit(name, limit_detail(name))
+}
+
+/// The limits that every proof of such a guard has, whatever its probes show.
+pub fn profile_limits(profile: &Profile) -> Vec<Finding> {
+    let limit = |probe: Probe| match requirement(probe, profile) {
+        ProbeRequirement::Limit(name) => Some(default_limit(name)),
+        _ => None,
+    };
+    Probe::ALL.into_iter().filter_map(limit).collect()
 }

@@ -15,7 +15,7 @@ pub mod script;
 pub use answers::{ProbeResults, ProbeResultsExt, Refusal};
 pub use conclude::{Proven, conclude, drill_probes, micros, outcomes, results};
 pub use examination::OtherGuard;
-pub use limits::{default_limit, limit_detail};
+pub use limits::{default_limit, limit_detail, profile_limits};
 pub use probe::{
     ClaimForm, GuardScope, Outcome, Probe, ProbeFailure, ProbeRequirement, Profile, requirement,
 };
