@@ -14,6 +14,7 @@ use fencedlock_rules::{SetupFault, ledger::Counts};
 use futures::future::BoxFuture;
 
 use super::{
+    cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest},
     error::StoreError,
     fence::{Fence, Owner},
     permissions::PermissionReader,
@@ -183,6 +184,16 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// accepts. Changes nothing, and does not affect the verdict.
     fn diagnose(&self) -> BoxFuture<'_, Result<Vec<Problem>, StoreError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// The diagnosis of a guard in the API server, for a caller other than the operator. Sends only GET requests.
+    /// The client must turn an answer 403 into a failed request, or the caller's missing permission would count as the
+    /// operator's. `None` for the other stores.
+    fn diagnose_cluster<'a>(
+        &'a self,
+        _request: DiagnosisRequest<'a>,
+    ) -> Option<BoxFuture<'a, ClusterDiagnosis>> {
+        None
     }
 
     /// Opens the guard after its boundary or lock was deleted with `deletionPolicy: Open`, so that it stops no

@@ -8,6 +8,7 @@ pub mod backend;
 pub mod blocked;
 pub mod catalogue;
 pub mod change_detector;
+mod cluster_diagnosis;
 pub mod error;
 
 pub mod fence;
@@ -36,6 +37,7 @@ pub use backend::{
     Backend, Backends, Change, ChangeCallback, ExamineRequest, Handover, MovedBy, Observation, PollCallback,
     QueuedExamination, QueuedFenceRead, Urgency, unqueued,
 };
+pub use cluster_diagnosis::{ClusterDiagnosis, DiagnosisRequest};
 pub use error::StoreError;
 pub use fence::{Activation, Fence, Owner, admits, step};
 pub use identity::OperatorIdentity;

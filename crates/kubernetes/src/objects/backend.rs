@@ -4,8 +4,8 @@ use std::{fmt, sync::Arc};
 
 use fencedlock_core::api::{ClaimKind, GuardMode, KubernetesBoundary};
 use fencedlock_store::{
-    Activation, Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation,
-    OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency,
+    Activation, Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest,
+    Handover, Observation, OperatorIdentity, Owner, PollCallback, QueuedExamination, StoreError, Urgency,
     proof::{Outcome, examination::KeepPartial},
     unqueued,
     weak_map::WeakMap,
@@ -281,6 +281,13 @@ impl Backend for Kubernetes {
                 None => Ok(report),
             }
         })
+    }
+
+    fn diagnose_cluster<'a>(
+        &'a self,
+        request: DiagnosisRequest<'a>,
+    ) -> Option<BoxFuture<'a, ClusterDiagnosis>> {
+        Some(self.run_diagnosis(request).boxed())
     }
 
     fn follow(&self, on_change: ChangeCallback, _: PollCallback) -> Option<BoxFuture<'static, ()>> {

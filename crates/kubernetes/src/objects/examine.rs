@@ -12,8 +12,11 @@ use fencedlock_rules::{
     rbac::RbacPermission,
 };
 use fencedlock_store::{
-    Examination, ExamineRequest, OperatorIdentity, StoreError,
-    proof::{ClaimForm, GuardScope, OtherGuard, Outcome, Probe, ProbeFailure, ProbeResults, Profile, run},
+    ClusterDiagnosis, DiagnosisRequest, Examination, ExamineRequest, OperatorIdentity, StoreError,
+    proof::{
+        ClaimForm, GuardScope, OtherGuard, Outcome, Probe, ProbeFailure, ProbeResults, Profile,
+        profile_limits, run,
+    },
 };
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
@@ -82,7 +85,29 @@ fn operator_access(rbac: &rbac::Rbac, context: &GuardContext) -> Vec<bool> {
     access
 }
 
+/// Describes the named targets that do not exist.
+fn missing_targets(resolved: &[ResolvedTarget]) -> Option<String> {
+    let missing: Vec<_> = resolved
+        .iter()
+        .flat_map(|resolved| {
+            resolved.missing.iter().map(move |name| format!("{} {name:?}", resolved.resource()))
+        })
+        .collect();
+    let subject = if missing.len() == 1 { "it is" } else { "they are" };
+    (!missing.is_empty())
+        .then(|| format!("missing, and fenced when {subject} created: {}", missing.join(", ")))
+}
+
+/// Reports a policy that is missing or was changed. `is_known` says that the guard was installed before.
+fn policy_defect(policies: &policies::InstalledPolicies, is_known: bool) -> Option<Finding> {
+    let was_installed = !policies.is_absent || is_known;
+    let reason =
+        if was_installed { Reason::GuardAltered } else { Reason::Unfinished(Obstacle::failure(None)) };
+    Some(Finding::new(reason, policies.problem.clone()?))
+}
+
 /// The state of the fences on the targets and in the record of named targets.
+#[derive(Default)]
 struct TargetFences {
     lowest: Option<ObjectFence>,
     /// Describes a target that belongs to another boundary.
@@ -197,6 +222,71 @@ impl Kubernetes {
         Ok((examination, errors))
     }
 
+    /// Runs those steps of an examination that only read.
+    pub(super) async fn run_diagnosis(&self, request: DiagnosisRequest<'_>) -> ClusterDiagnosis {
+        let mut diagnosis = ClusterDiagnosis::default();
+        let policies = policies::inspect(&self.client, request.operator).await;
+        let policies = diagnosis.take("the admission policies", policies);
+        diagnosis.findings.extend(policies.as_ref().and_then(|policies| policy_defect(policies, false)));
+        let targets = self.targets().await;
+        let targets = diagnosis.take("its targets", targets);
+        if let Some(ResolvedTargets { resolved, uninstalled }) = &targets {
+            diagnosis.notes.extend(missing_targets(resolved));
+            diagnosis.findings.add(&Reason::TargetShared, self.fences(resolved).err());
+            let uninstalled = uninstalled.as_ref().map(ToString::to_string);
+            if request.has_new_crds {
+                diagnosis.notes.extend(uninstalled);
+            } else {
+                diagnosis.findings.add(&Reason::Unfinished(Obstacle::failure(None)), uninstalled);
+            }
+        }
+        // The policies name the operators and the cluster's exemptions.
+        let policies = policies.filter(|policies| policies.problem.is_none());
+        if let Some((policies, targets)) = policies.zip(targets) {
+            let found = self.predict_gaps(targets.resolved, &policies, request.pod_namespace).await;
+            let found = diagnosis.take("the permissions that bypass its guard", found);
+            diagnosis.findings.extend(found.unwrap_or_default());
+        } else {
+            diagnosis
+                .notes
+                .push("without the policies and the targets, no bypasses were searched".to_owned());
+        }
+        diagnosis.notes.push(
+            "not checked: the operator's access to the targets, the owners' permissions, and the RBAC in the manifests"
+                .to_owned(),
+        );
+        diagnosis
+    }
+
+    /// The bypasses and limits that the guard has once all targets are stamped.
+    async fn predict_gaps(
+        &self,
+        mut resolved: Vec<ResolvedTarget>,
+        policies: &policies::InstalledPolicies,
+        pod_namespace: &str,
+    ) -> Result<Vec<Finding>, StoreError> {
+        // Otherwise a target that owns another would count as an owner without a fence.
+        for object in resolved.iter_mut().flat_map(|target| &mut target.objects) {
+            object.labels.get_or_insert_default().insert(stamp::BOUNDARY.to_owned(), self.name.clone());
+        }
+        let is_recorded = policies.has_named_policy && self.uses_fence_record().await?;
+        let all_named = is_recorded && self.has_only_names();
+        let fences = TargetFences { is_recorded, all_named, ..TargetFences::default() };
+        let request = ExamineRequest { pods_in: Some(pod_namespace.to_owned()), ..ExamineRequest::default() };
+        let (mut gaps, _) = self.find_bypasses(&resolved, &policies.operators, &fences, &request).await?;
+        gaps.extend(self.limits(&resolved, policies.has_carry_policy, all_named));
+        if self.mode == GuardMode::Enforce {
+            let judges = if all_named { GuardScope::WhatIsNamed } else { GuardScope::WhatIsThere };
+            gaps.extend(profile_limits(&Profile { judges, ..self.profile() }));
+        }
+        Ok(gaps)
+    }
+
+    /// Whether every target is named. A selector cannot match an object that does not exist yet.
+    fn has_only_names(&self) -> bool {
+        self.spec.targets.iter().all(|target| target.selector.is_none())
+    }
+
     /// Resolves the targets, after upgrading the stamps of earlier versions.
     async fn upgraded_targets(&self) -> Result<ResolvedTargets, StoreError> {
         let targets = self.targets().await?;
@@ -224,8 +314,7 @@ impl Kubernetes {
         if conflict.is_none() {
             conflict = record.find_conflict(&self.client, &recorded).await?;
         }
-        // A selector cannot match an object that does not exist yet, so every target must be named.
-        let all_named = is_recorded && self.spec.targets.iter().all(|target| target.selector.is_none());
+        let all_named = is_recorded && self.has_only_names();
         // Without objects or an owner, the record alone determines which creations are admitted.
         if lowest.is_none() && all_named && fences.is_empty() && conflict.is_none() {
             lowest = record.fence(&recorded);
@@ -255,14 +344,11 @@ impl Kubernetes {
         fences: &TargetFences,
         request: &ExamineRequest,
     ) -> Examination {
-        let was_installed = !policies.is_absent || request.is_known;
         // A target whose stamp differs from the spec is not activated, whatever its epoch.
         let matches_spec = fences.differences.is_empty() && !fences.is_record_stale;
         let mut findings =
             Findings::from_iter(self.limits(resolved, policies.has_carry_policy, fences.all_named));
-        let reason =
-            if was_installed { Reason::GuardAltered } else { Reason::Unfinished(Obstacle::failure(None)) };
-        findings.add(&reason, policies.problem.clone());
+        findings.extend(policy_defect(policies, request.is_known));
         findings.add(&Reason::TargetShared, fences.conflict.clone());
         findings.add_notes(self.notes(resolved, policies));
         Examination {
@@ -392,19 +478,7 @@ impl Kubernetes {
         let mut notes = Vec::new();
         let objects: usize = resolved.iter().map(|resolved| resolved.objects.len()).sum();
         notes.push(format!("{objects} object{}", if objects == 1 { "" } else { "s" }));
-        let missing: Vec<_> = resolved
-            .iter()
-            .flat_map(|resolved| {
-                resolved.missing.iter().map(move |name| format!("{} {name:?}", resolved.resource()))
-            })
-            .collect();
-        if !missing.is_empty() {
-            notes.push(format!(
-                "missing, and fenced when {} created: {}",
-                if missing.len() == 1 { "it is" } else { "they are" },
-                missing.join(", ")
-            ));
-        }
+        notes.extend(missing_targets(resolved));
         for resolved in resolved {
             let ExemptUsers { object_writers, status } = default_exemptions(resolved);
             if !object_writers.is_empty() {

@@ -1,8 +1,8 @@
 //! The [`Backend`] implementation for ServiceAccount boundaries.
 
 use fencedlock_store::{
-    Backend, ChangeCallback, ExamineError, ExamineRequest, Handover, Observation, Owner, PollCallback,
-    QueuedExamination, StoreError, Urgency, unqueued,
+    Backend, ChangeCallback, ClusterDiagnosis, DiagnosisRequest, ExamineError, ExamineRequest, Handover,
+    Observation, Owner, PollCallback, QueuedExamination, StoreError, Urgency, unqueued,
 };
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 
@@ -36,6 +36,13 @@ impl Backend for AccountGuard {
         _: Urgency,
     ) -> BoxFuture<'a, QueuedExamination<'a>> {
         unqueued(retry_on_conflict(move || self.run_examination(request)).map_err(ExamineError::classify))
+    }
+
+    fn diagnose_cluster<'a>(
+        &'a self,
+        request: DiagnosisRequest<'a>,
+    ) -> Option<BoxFuture<'a, ClusterDiagnosis>> {
+        Some(self.run_diagnosis(request).boxed())
     }
 
     fn open(&self) -> BoxFuture<'_, Result<(), StoreError>> {

@@ -7,6 +7,7 @@
 pub mod backend;
 mod bypass;
 mod context;
+mod diagnosis;
 mod eligibility;
 mod enrolment;
 mod examine;
