@@ -1,11 +1,17 @@
 //! A new user's mistakes take three rounds to `Enforced`, with nothing but the printed fixes. A round is one change and
 //! one look. The last two start from correct manifests, so they are also the set-up without mistakes.
+//!
+//! For the other types of boundary, only the first look is tested.
 
 use std::fs;
 
 use fencedlock::api::Verdict;
 use fencedlock_core::api::merge_additions;
-use fencedlock_lab::{Lab, lease::acquired_at};
+use fencedlock_lab::{
+    Lab,
+    lease::acquired_at,
+    service_account::{ACCOUNT, Fixture, LOCK},
+};
 use fencedlock_test_servers::{
     mysql,
     postgres::{self, Db, sqlstate, text},
@@ -14,7 +20,7 @@ use fencedlock_test_servers::{
 use fencedlock_testkit::eventually;
 use serde_json::{Value, json};
 
-use crate::init::Shell;
+use crate::{init::Shell, objects::ObjectFixture};
 
 /// The script after a user has read it, and agrees with each fix that needs a check.
 pub fn checked(script: &str) -> String {
@@ -203,4 +209,111 @@ async fn redis_takes_three_rounds() {
     user.apply_and_enforce(&accepted(&fixes)).await;
     let mut shop = redis::connect(&server.url("shop", "shop")).await.unwrap();
     assert_eq!(redis::reply_to(&mut shop, "SET shop:1 x").await, "OK");
+}
+
+/// Checks a boundary with this spec, and its lock. Returns the exit code and the output.
+fn check_boundary(lab: &Lab, mut spec: Value, flags: &str) -> (i32, String) {
+    spec["lockRef"] = json!({"name": LOCK});
+    let lock = json!({"class": "CorrectnessCritical", "purpose": "p", "coordinator": {"lease": {"name": LOCK}}, "writeBoundaries": ["b"]});
+    let shell = Shell::new(lab);
+    shell.run("mkdir manifests");
+    for (kind, name, spec) in [("FencedLock", LOCK, lock), ("WriteBoundary", "b", spec)] {
+        let object = json!({"apiVersion": "fencedlock.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
+        fs::write(shell.path(&format!("manifests/{name}.json")), object.to_string()).unwrap();
+    }
+    let command = format!("fencedlock check -f manifests -n {} {flags} 2>&1", lab.namespace);
+    let output = shell.command(&command).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[track_caller]
+fn assert_reports((code, report): (i32, String), expected_code: i32, parts: &[&str]) {
+    assert!(code == expected_code && parts.iter().all(|part| report.contains(part)), "{code}\n{report}");
+}
+
+/// Grants a permission in the lab's namespace. `rule` and `subject` are flags of kubectl.
+fn grant(lab: &Lab, role: &str, rule: &str, subject: &str) {
+    let create = format!("kubectl create -n {}", lab.namespace);
+    Shell::new(lab)
+        .run(&format!("{create} role {role} {rule}; {create} rolebinding {role} --role={role} {subject}"));
+}
+
+const REQUEST_TOKENS: &str = "--verb=create --resource=serviceaccounts/token";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_check_audits_a_conditional_update() {
+    let (lab, db) = (Lab::new().await, Db::new().await);
+    db.admin.batch_execute("alter table t add column last_fence int not null default 0").await.unwrap();
+    let url = format!("--from-literal=url={}", db.url(&db.operator));
+    lab.plane.kubectl(&["create", "secret", "generic", "db", "-n", &lab.namespace, &url], "");
+    let update = json!({"statement": "UPDATE t SET v = $2, last_fence = $3 WHERE id = $1 AND last_fence < $3 RETURNING id",
+        "parameters": {"key": 1, "payload": 2, "epoch": 3}, "fenceColumn": "last_fence"});
+    let spec = json!({"type": "Postgres", "writesPerEpoch": "Once", "postgres": {
+        "connection": {"secretKeyRef": {"name": "db", "key": "url"}}, "conditionalUpdate": update,
+        "tables": [{"schema": "public", "name": "t"}], "writerRoles": [db.writer]}});
+    let defects = ["FenceColumn32Bit", "has INSERT, DELETE, TRUNCATE"];
+    assert_reports(check_boundary(&lab, spec.clone(), ""), 1, &defects);
+
+    let repair = format!(
+        "alter table t alter last_fence type bigint; revoke all on t from {0}; grant select, update (v, last_fence) on t to {0}",
+        db.writer
+    );
+    db.admin.batch_execute(&repair).await.unwrap();
+    let (_, report) = check_boundary(&lab, spec, "");
+    assert!(
+        report.contains("EpochNotBounded") && !defects.iter().any(|part| report.contains(part)),
+        "{report}"
+    );
+    assert_eq!(text(&db.admin, "select string_agg(v || last_fence, '' order by id) from t").await, "a0b0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_check_reads_kubernetes_targets_policies_and_rbac() {
+    let objects = ObjectFixture::new().await;
+    let lab = &objects.lab;
+    let web = || lab.plane.kubectl(&["get", "configmap", "web", "-n", &lab.namespace, "-o", "json"], "");
+    let before = web();
+    let targets = json!([{"resource": "configmaps", "names": ["web", "later"]}]);
+    let mut spec = json!({"type": "Kubernetes", "kubernetes": {"claim": "PodIdentity", "targets": targets}});
+    assert_reports(check_boundary(lab, spec.clone(), ""), 0, &["created: configmaps \"later\""]);
+    assert_reports(check_boundary(lab, spec.clone(), "--operator other/operator"), 1, &["the policies name"]);
+
+    grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
+    spec["mode"] = json!("Enforce");
+    assert_reports(check_boundary(lab, spec, ""), 1, &["BypassFound", "intern", "CreateNotFenced"]);
+    assert_eq!(web(), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_check_reads_an_accounts_enrolment_and_rbac_or_names_the_missing_permission() {
+    let fixture = Fixture::new().await;
+    let lab = &fixture.lab;
+    let operator = format!("--operator {}/fencedlock", lab.namespace);
+    let spec = |name: &str, mode: &str| json!({"type": "ServiceAccount", "mode": mode, "serviceAccount": {"name": name}});
+    let check = |name: &str, mode: &str| check_boundary(lab, spec(name, mode), &operator);
+    assert_reports(check(ACCOUNT, "Enforce"), 0, &[]);
+    assert_reports(check("later", "Observe"), 0, &["later does not exist yet", "is not enrolled"]);
+    assert_reports(check("later", "Enforce"), 1, &["NotEnrolled"]);
+    grant(lab, "tokens", REQUEST_TOKENS, "--user=intern");
+    assert_reports(check(ACCOUNT, "Observe"), 1, &["BypassFound", "intern"]);
+
+    let account = format!("--serviceaccount={}:{ACCOUNT}", lab.namespace);
+    grant(
+        lab,
+        "reader",
+        "--verb=list --resource=fencedlocks.fencedlock.dev,writeboundaries.fencedlock.dev",
+        &account,
+    );
+    let flags = format!("{operator} --kubeconfig {}", lab.kubeconfig_of(ACCOUNT, || {}).display());
+    // The API server applies a new RoleBinding only after a delay.
+    let unread = eventually("the account to list locks", async || {
+        let (code, report) = check_boundary(lab, spec(ACCOUNT, "Enforce"), &flags);
+        if report.contains("cannot be listed") { Err(report) } else { Ok((code, report)) }
+    })
+    .await;
+    assert_reports(
+        unread,
+        2,
+        &["cannot list resource \"rolebindings\"", "bypass its guard could not be read"],
+    );
 }

@@ -23,7 +23,8 @@ It changes nothing. It needs to read CRDs, Deployments, Leases and admission pol
 cluster, and to create SubjectAccessReviews.
 
 With --filename, it reads the Secrets of the boundaries with your permissions, and logs in to their stores \
-as the operator would.
+as the operator would. For the types Kubernetes and ServiceAccount, it reads their targets, the admission \
+policies and the RBAC of all namespaces. It names each part that you may not read.
 
 Exit codes:
   0  no fault was found

@@ -58,13 +58,18 @@ async fn releases(client: &Client, selected: Option<&String>) -> Result<Vec<Inst
     Ok(releases)
 }
 
-/// The namespace and ServiceAccount of the operator that serves a namespace, if its Deployment can be read.
-pub(super) async fn operator_of(client: &Client, namespace: &str) -> Option<(String, String)> {
-    let deployment = deployments(client).await.ok()?.into_iter().find(|deployment| {
+/// The namespace and ServiceAccount of the operator that serves a namespace, if there is one.
+pub(super) async fn operator_of(
+    client: &Client,
+    namespace: &str,
+) -> Result<Option<(String, String)>, String> {
+    let serving = deployments(client).await?.into_iter().find(|deployment| {
         let served = served_namespaces(deployment);
         served.is_empty() || served.iter().any(|name| name == namespace)
-    })?;
-    Some((deployment.namespace()?, deployment.spec?.template.spec?.service_account_name?))
+    });
+    Ok(serving.and_then(|deployment| {
+        Some((deployment.namespace()?, deployment.spec?.template.spec?.service_account_name?))
+    }))
 }
 
 fn served_namespaces(deployment: &Deployment) -> Vec<String> {

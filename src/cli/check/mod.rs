@@ -7,6 +7,7 @@ mod command;
 mod findings;
 mod gather;
 mod manifests;
+mod read_only;
 mod report;
 mod secrets;
 mod store;

@@ -42,12 +42,8 @@ pub(super) fn problems(results: &Results) -> String {
         for cause in &result.unknown {
             let _ = writeln!(text, "  Could not check {}", printable(cause));
         }
-        for name in &result.unexamined {
-            let _ = writeln!(
-                text,
-                "  Write boundary {}: only its spec was checked. The operator examines the rest.",
-                printable(name)
-            );
+        for (name, note) in &result.notes {
+            let _ = writeln!(text, "  Write boundary {}: {}.", printable(name), printable(note));
         }
     }
     let has_fix = results.values().flat_map(|result| &result.problems).any(|problem| problem.fix.is_some());

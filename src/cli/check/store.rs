@@ -5,17 +5,17 @@ use std::{
     time::Duration,
 };
 
-use fencedlock_core::api::{BoundaryVerdict, Extended, WriteBoundary};
+use fencedlock_core::api::{BoundaryVerdict, Extended, FencedLock, WriteBoundary, kinds::BoundaryTypeExt};
 use fencedlock_registry::BuiltInBackends;
 use fencedlock_rules::{
     SetupFault,
     coverage::{self, Guard, GuardId},
     problems::{
-        predicted::{Namespace, StoreReading, is_diagnosed},
+        predicted::{Namespace, StoreReading, has_database_guard},
         secret_names,
     },
 };
-use fencedlock_store::{Backends, preview::Preview};
+use fencedlock_store::{Backends, ClusterDiagnosis, DiagnosisRequest, preview::Preview};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -29,23 +29,35 @@ pub(super) struct Stores<'a> {
     pub(super) address: Option<&'a Address>,
     /// The namespace and name of the operator's ServiceAccount.
     pub(super) operator: (&'a str, &'a str),
+    /// Why `operator` is only a guess, if the installation could not be read.
+    pub(super) operator_error: Option<&'a str>,
+    /// The backends of the guards in the API server, with a client that only reads.
+    pub(super) cluster: BuiltInBackends,
     /// By the boundary and its lock's spec, so that a store is read again only after a fix has changed one of them.
     pub(super) previews: HashMap<String, Preview>,
 }
 
+/// What a [`StoreReading`] lacks.
+#[derive(Default)]
+pub(super) struct Omissions {
+    /// Why a part could not be read.
+    pub(super) unknown: Vec<String>,
+    /// What does not exist yet, and what only the operator examines.
+    pub(super) notes: Vec<String>,
+}
+
 impl Stores<'_> {
-    /// Also returns why a part could not be read.
     pub(super) async fn read(
         &mut self,
         namespace: &Namespace,
         boundary: &Extended<WriteBoundary>,
-    ) -> (StoreReading, Vec<String>) {
+    ) -> (StoreReading, Omissions) {
         let (home, account) = self.operator;
         let mut reading = StoreReading {
             operator: Some(format!("system:serviceaccount:{home}:{account}")),
             ..StoreReading::default()
         };
-        let mut unknown = Vec::new();
+        let mut omitted = Omissions::default();
         let names = secret_names(&boundary.spec);
         for name in &names {
             match self.secrets.are_readable_by(self.operator, name).await {
@@ -56,21 +68,37 @@ impl Stores<'_> {
                     );
                     reading.faults.push((SetupFault::SecretForbidden, message));
                 }
-                Err(cause) => unknown.push(cause),
+                Err(cause) => omitted.unknown.push(cause),
             }
             break;
         }
-        if !is_diagnosed(boundary) {
-            return (reading, unknown);
+        let lock = namespace.lock(&boundary.spec.lock_ref.name);
+        let kind = boundary.spec.type_.kind();
+        if !kind.can_refuse {
+            omitted.notes.push("only its spec was checked. The operator examines the rest".to_owned());
+            return (reading, omitted);
+        }
+        if !kind.is_outside_cluster {
+            match self.read_cluster(boundary, lock).await {
+                Ok(diagnosis) => {
+                    reading.diagnosis = diagnosis.findings.diagnosis();
+                    omitted.unknown.extend(diagnosis.unknown);
+                    omitted.notes = diagnosis.notes;
+                }
+                Err(cause) => omitted.unknown.push(format!("the cluster was not checked: {cause}")),
+            }
+            return (reading, omitted);
+        }
+        if boundary.spec.is_conditional() {
+            omitted.notes.push("not checked: what its statement does when it runs".to_owned());
         }
         let backends = match self.secrets.client_for(&names, self.address).await {
             Ok(client) => BuiltInBackends::new(client),
             Err(cause) => {
-                unknown.push(cause);
-                return (reading, unknown);
+                omitted.unknown.push(cause);
+                return (reading, omitted);
             }
         };
-        let lock = namespace.lock(&boundary.spec.lock_ref.name);
         let preview = match self.previews.entry(json!([boundary, lock.map(|lock| &lock.spec)]).to_string()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(Preview::read(&backends, boundary, lock, TIMEOUT).await),
@@ -79,10 +107,39 @@ impl Stores<'_> {
         let with_id = |id: &GuardId| {
             guards.iter().filter(|(ids, _)| ids.contains(id)).map(|(_, guard)| guard.clone()).collect()
         };
-        unknown.extend(preview.add_to(&mut reading, boundary, with_id).map(|error| {
+        omitted.unknown.extend(preview.add_to(&mut reading, boundary, with_id).map(|error| {
             format!("its store was not checked: {error}. If only pods can reach it, forward its port, and pass --address")
         }));
-        (reading, unknown)
+        (reading, omitted)
+    }
+
+    /// Diagnoses a guard in the API server.
+    async fn read_cluster(
+        &self,
+        boundary: &Extended<WriteBoundary>,
+        lock: Option<&FencedLock>,
+    ) -> Result<ClusterDiagnosis, String> {
+        // With a wrong guess, the policies would seem altered, and the real operator would be a bypass.
+        if let Some(cause) = self.operator_error {
+            return Err(format!("{cause}. Name its ServiceAccount with --operator"));
+        }
+        let (home, account) = self.operator;
+        let operator = format!("system:serviceaccount:{home}:{account}");
+        let pod_namespace =
+            lock.and_then(|lock| lock.spec.coordinator.lease.as_ref()?.pod_namespace.as_deref());
+        let request = DiagnosisRequest {
+            operator: &operator,
+            pod_namespace: pod_namespace.unwrap_or(self.secrets.namespace),
+            has_new_crds: self
+                .secrets
+                .manifests
+                .iter()
+                .any(|manifest| manifest.kind() == "CustomResourceDefinition"),
+        };
+        let backend = self.cluster.backend(boundary, &boundary.additions.spec, lock);
+        let diagnosis = backend.as_ref().and_then(|backend| backend.diagnose_cluster(request));
+        let diagnosis = diagnosis.ok_or_else(|| "its spec has no section for its type".to_owned())?;
+        tokio::time::timeout(TIMEOUT, diagnosis).await.map_err(|_| format!("no response within {TIMEOUT:?}"))
     }
 
     /// Points a `spec.connection` that has a host at `--address`. A URL is changed in its Secret.
@@ -99,7 +156,8 @@ impl Stores<'_> {
 fn guards(backends: &BuiltInBackends, namespace: &Namespace, name: &str) -> Vec<(Vec<GuardId>, Guard)> {
     let guard = |boundary: &Extended<WriteBoundary>| {
         let mut ids = coverage::declared_ids(name, &boundary.name_any(), &boundary.spec);
-        let reader = is_diagnosed(boundary).then(|| backends.permission_reader(boundary, None)).flatten();
+        let reader =
+            has_database_guard(boundary).then(|| backends.permission_reader(boundary, None)).flatten();
         ids.extend(reader.into_iter().flat_map(|reader| reader.guard_ids));
         let is_proven = match &boundary.status {
             Some(status) => status.verdict == Some(BoundaryVerdict::Proven),

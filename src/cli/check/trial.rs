@@ -10,10 +10,8 @@ use fencedlock_core::api::{
     Extended, FencedLock, Fix, Problem, ProblemExt, WriteBoundary, conditions::reason, named_lock,
 };
 use fencedlock_init::NamespacedName;
-use fencedlock_rules::{
-    problems::predicted::{Namespace, is_diagnosed},
-    schema, spec_changes,
-};
+use fencedlock_registry::BuiltInBackends;
+use fencedlock_rules::{problems::predicted::Namespace, schema, spec_changes};
 use k8s_openapi::jiff::Timestamp;
 use kube::{
     Api, Client,
@@ -24,6 +22,7 @@ use serde_json::{Value, json};
 use super::{
     gather,
     manifests::{BOUNDARY, LOCK, Manifest},
+    read_only,
     secrets::{Address, Secrets},
     store::Stores,
 };
@@ -48,8 +47,8 @@ pub(super) struct LockResult {
     pub(super) problems: Vec<Problem>,
     /// Why a check could not run.
     pub(super) unknown: Vec<String>,
-    /// The boundaries of which only the spec can be checked before they are applied.
-    pub(super) unexamined: Vec<String>,
+    /// What does not exist yet, and what only the operator examines, each with its boundary's name.
+    pub(super) notes: Vec<(String, String)>,
 }
 
 /// The results by `namespace/lock`.
@@ -69,6 +68,7 @@ struct Pass {
     /// Each problem with the object that its fix changes.
     problems: Vec<(Key, Problem)>,
     unknown: Vec<(Key, String)>,
+    notes: Vec<(Key, String)>,
 }
 
 impl Trial<'_> {
@@ -136,16 +136,19 @@ impl Trial<'_> {
     ) -> (Pass, BTreeMap<Key, Value>) {
         let operator = match self.operator {
             Some(NamespacedName { namespace, name }) => {
-                Some((namespace.clone().unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()), name.clone()))
+                Ok(Some((namespace.clone().unwrap_or_else(|| DEFAULT_OPERATOR.to_owned()), name.clone())))
             }
             None => gather::operator_of(self.client, namespace).await,
         };
         let mut stores = Stores {
             secrets: Secrets { client: self.client, manifests: self.manifests, namespace },
             address: self.address,
-            operator: operator
-                .as_ref()
-                .map_or((DEFAULT_OPERATOR, DEFAULT_OPERATOR), |(home, account)| (home, account)),
+            operator: match &operator {
+                Ok(Some((home, account))) => (home.as_str(), account.as_str()),
+                _ => (DEFAULT_OPERATOR, DEFAULT_OPERATOR),
+            },
+            operator_error: operator.as_ref().err().map(String::as_str),
+            cluster: BuiltInBackends::new(read_only::client(self.client)),
             previews: HashMap::new(),
         };
         let mut objects: BTreeMap<_, _> =
@@ -224,14 +227,15 @@ impl Trial<'_> {
         for boundary in &namespace.boundaries {
             let key = (BOUNDARY, boundary.object.metadata.name.clone().unwrap_or_default());
             if is_given(&key) {
-                let (reading, unknown) = stores.read(&namespace, boundary).await;
+                let (reading, omitted) = stores.read(&namespace, boundary).await;
                 pass.problems.extend(
                     namespace
                         .of_boundary(boundary, &reading)
                         .into_iter()
                         .map(|problem| (key.clone(), problem)),
                 );
-                pass.unknown.extend(unknown.into_iter().map(|cause| (key.clone(), cause)));
+                pass.unknown.extend(omitted.unknown.into_iter().map(|cause| (key.clone(), cause)));
+                pass.notes.extend(omitted.notes.into_iter().map(|note| (key.clone(), note)));
             }
         }
         pass
@@ -254,10 +258,6 @@ fn by_lock(given: BTreeMap<Key, Declaration>, corrected: &BTreeMap<Key, Value>, 
     for (key, declaration) in given {
         if declaration.place.is_some() || pass.problems.iter().any(|(owner, _)| *owner == key) {
             let result = results.entry(lock_of(&key)).or_default();
-            let parsed = serde_json::from_value::<WriteBoundary>(declaration.object.clone())
-                .ok()
-                .filter(|_| key.0 == BOUNDARY);
-            result.unexamined.extend(parsed.filter(|parsed| !is_diagnosed(parsed)).map(|_| key.1.clone()));
             result.declarations.insert(boundary(&key), declaration);
         }
     }
@@ -267,6 +267,9 @@ fn by_lock(given: BTreeMap<Key, Declaration>, corrected: &BTreeMap<Key, Value>, 
     }
     for (key, cause) in pass.unknown {
         results.entry(lock_of(&key)).or_default().unknown.push(format!("write boundary {}: {cause}", key.1));
+    }
+    for (key, note) in pass.notes {
+        results.entry(lock_of(&key)).or_default().notes.push((key.1.clone(), note));
     }
     results
 }

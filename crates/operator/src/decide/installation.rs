@@ -8,7 +8,7 @@ use fencedlock_core::{
     },
     util::text::with_sentence,
 };
-use fencedlock_rules::{evidence::LockState, problems::predicted::is_diagnosed};
+use fencedlock_rules::{evidence::LockState, problems::predicted::has_database_guard};
 
 /// Returns the reason to leave the boundary's store untouched, if any. `older_lock` is the lock that gets the
 /// epochs of a shared Lease.
@@ -43,14 +43,15 @@ pub(crate) fn postponement_reason(
 /// so the name is no typo.
 pub(crate) fn gets_preview(boundary: &WriteBoundary, lock: &LockState) -> bool {
     let has_fence = boundary.status.as_ref().is_some_and(|status| status.fence.is_some());
-    *lock == LockState::NotFound && is_diagnosed(boundary) && !has_fence
+    *lock == LockState::NotFound && has_database_guard(boundary) && !has_fence
 }
 
 /// Adds to the problem of a missing lock that it hides the others, if the boundary's type has no preview.
 pub(crate) fn note_hidden_problems(boundary: &WriteBoundary, problem: &mut Problem) {
     const NOTE: &str =
         "Until the boundary has its lock, its permissions, bypasses and coverage are not checked";
-    let is_unchecked = || !is_diagnosed(boundary) && postponement_reason(boundary, None, None).is_some();
+    let is_unchecked =
+        || !has_database_guard(boundary) && postponement_reason(boundary, None, None).is_some();
     if problem.reason == reason::LOCK_NOT_FOUND && is_unchecked() {
         problem.message = with_sentence(&problem.message, NOTE);
     }

@@ -51,8 +51,8 @@ pub struct StoreReading {
     pub operator: Option<String>,
 }
 
-/// Whether the boundary's backend has a diagnosis.
-pub fn is_diagnosed(boundary: &WriteBoundary) -> bool {
+/// Whether the operator installs the boundary's guard in a database. It asks only such a store for a diagnosis.
+pub fn has_database_guard(boundary: &WriteBoundary) -> bool {
     boundary.spec.type_.kind().is_outside_cluster && boundary.spec.guard_mode().is_some()
 }
 
@@ -95,7 +95,7 @@ pub fn note_unchecked_store(boundary: &WriteBoundary, problems: &mut [Problem]) 
         problem.reason == reason::SECRET_FORBIDDEN
             || problem.reason == reason::SECRET_KEY_MISSING && has_correction
     };
-    if let Some(problem) = problems.iter_mut().find(can_look_past).filter(|_| is_diagnosed(boundary)) {
+    if let Some(problem) = problems.iter_mut().find(can_look_past).filter(|_| has_database_guard(boundary)) {
         problem.message = with_sentence(&problem.message, NOTE);
     }
 }
