@@ -2,13 +2,13 @@
 
 use std::{
     path::Path,
-    sync::{Arc, OnceLock},
+    sync::{Arc, LazyLock, OnceLock},
 };
 
 use fencedlock_catalog::systems::Language;
 use regex::bytes::Regex;
 
-use super::syntax::{compile, lossy};
+use super::syntax::{LazyRegex, compile, lossy};
 
 /// The end of a file's name, its language, and the expression whose groups are dependencies.
 const FORMATS: &[(&[&str], Language, &str)] = &[
@@ -37,6 +37,17 @@ const FORMATS: &[(&[&str], Language, &str)] = &[
 ];
 const VERSIONED: &str = r#""([@\w./-]+)"\s*:\s*"(?:[\^~><=*\d]|v\d|workspace:|catalog:|npm:|dev-|latest)"#;
 
+/// The parts of a file that list dependencies for development: of npm and Composer, Cargo, Bundler, Gradle and Maven.
+static DEVELOPMENT: LazyRegex = LazyLock::new(|| {
+    compile(concat!(
+        r#""(?:devDependencies|require-dev)"\s*:\s*\{[^}]*"#,
+        r"|^\[dev-dependencies\].*(?:\n(?:[^\[\n].*)?)*",
+        r"|^group(?:[ ,]+:(?:development|test))+ do\b(?s:.*?)^end\b",
+        r"|^[ \t]*test(?:Implementation|RuntimeOnly)\b.*",
+        r"|<artifactId>[^<]*</artifactId>\s*(?:<version>[^<]*</version>\s*)?<scope>test<",
+    ))
+});
+
 /// The dependencies that one file lists.
 #[derive(Debug)]
 pub struct DependencyFile {
@@ -44,6 +55,8 @@ pub struct DependencyFile {
     pub(super) language: Language,
     /// Each name with its line.
     pub(super) dependencies: Vec<(String, u32)>,
+    /// Those that are only for development and tests.
+    pub(super) development: Vec<(String, u32)>,
 }
 
 fn format_of(path: &Path) -> Option<usize> {
@@ -68,12 +81,26 @@ impl DependencyFile {
         let format = format_of(Path::new(&**name))?;
         let (_, language, pattern) = FORMATS[format];
         let pattern = COMPILED[format].get_or_init(|| compile(pattern)).as_ref()?;
-        let mut dependencies = Vec::new();
+        let sections = DEVELOPMENT.iter().flat_map(|section| section.find_iter(text));
+        let sections: Vec<_> = sections.map(|found| found.range()).collect();
+        let is_for_development = |at: usize| {
+            let next = sections.partition_point(|section| section.end <= at);
+            sections.get(next).is_some_and(|section| section.start <= at)
+        };
+        let (mut dependencies, mut development, mut start) = (Vec::new(), Vec::new(), 0);
         for (line, text) in (first_line..).zip(text.split(|byte| *byte == b'\n')) {
             let names = pattern.captures_iter(text).filter_map(|found| found.iter().skip(1).flatten().next());
-            dependencies.extend(names.map(|name| (lossy(name.as_bytes()), line)));
+            for name in names {
+                let list = if is_for_development(start + name.start()) {
+                    &mut development
+                } else {
+                    &mut dependencies
+                };
+                list.push((lossy(name.as_bytes()), line));
+            }
+            start += text.len() + 1;
         }
-        Some(Self { name: name.clone(), language, dependencies })
+        Some(Self { name: name.clone(), language, dependencies, development })
     }
 
     /// The directory of the program that has these dependencies.

@@ -209,7 +209,7 @@ fn unexplained_dependencies(
     });
     let mut found = Vec::new();
     for file in files {
-        for (name, line) in &file.dependencies {
+        for (name, line) in file.dependencies.iter().chain(&file.development) {
             let has_lock_word =
                 |part: &&str| names::words(part).iter().any(|word| mentions::is_lock_word(word));
             let Some(part) = name.rsplit(['/', ':']).find(has_lock_word) else { continue };

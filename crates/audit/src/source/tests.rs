@@ -4,7 +4,9 @@ use std::path::Path;
 
 use proptest::prelude::*;
 
-use super::{LockSite, Patterns, SourceKind, classify, decode, resolve, scan};
+use super::{
+    DependencyFile, LockSite, Patterns, ProjectClients, SourceKind, classify, decode, resolve, scan,
+};
 
 fn sites(files: &[(&str, &str)]) -> Vec<LockSite> {
     static PATTERNS: std::sync::LazyLock<Patterns> = std::sync::LazyLock::new(|| Patterns::new(&[]));
@@ -335,6 +337,27 @@ fn type_calls_its_own_helper() {
     for (file, code) in [("a.py", ["A", "B"].map(python).concat()), ("a.go", ["A", "B"].map(go).concat())] {
         assert_eq!(identities(&[(file, &code)]), ["Redis:A:{}", "Redis:B:{}"], "{code}");
         assert!(sites(&[(file, &code)]).iter().all(|site| site.helpers.len() == 1), "{code}");
+    }
+}
+
+#[test]
+fn driver_for_development_shows_no_database() {
+    let maven = "<artifactId>postgresql</artifactId>\n<scope>SECTION</scope>";
+    for (file, text, development, production) in [
+        ("package.json", r#"{"SECTION": {"pg": "8"}}"#, "devDependencies", "dependencies"),
+        ("composer.json", "{\"SECTION\": {\n\"ext-pgsql\": \"*\"\n}}", "require-dev", "require"),
+        ("Cargo.toml", "[SECTION]\n\ntokio-postgres = \"0.7\"", "dev-dependencies", "dependencies"),
+        ("Gemfile", "group SECTION do\n  gem 'pg'\nend", ":development, :test", ":test, :production"),
+        ("build.gradle", "SECTION 'org.postgresql:postgresql'", "testRuntimeOnly", "runtimeOnly"),
+        ("pom.xml", maven, "test", "runtime"),
+    ] {
+        let has_database = |text: String| {
+            let dependencies = DependencyFile::read(&file.into(), text.as_bytes(), 1).unwrap();
+            ProjectClients::new(&[dependencies]).all().has_database()
+        };
+        let [development, production] = [development, production].map(|own| text.replace("SECTION", own));
+        assert!(has_database(format!("{development}\n{production}")), "{file}");
+        assert!(!has_database(development), "{file}");
     }
 }
 
