@@ -228,7 +228,7 @@ fn unknown_code_is_a_possible_lock_until_its_line_confirms_or_dismisses_it() {
         ),
         (
             file("a.py", "def nightly():\n    if r.set('nightly', host, nx=True, ex=60):\n        work()"),
-            "nightly nightly",
+            "a.nightly nightly",
         ),
     ] {
         let (call, lock) = expected.split_once(' ').unwrap();
@@ -270,6 +270,19 @@ fn one_line_confirms_or_dismisses_the_method_of_one_class() {
     assert_eq!(possible(&project), ["Pay.perform payout"]);
     project.write(".fencedlock.yaml", "wrappers: [{call: Mail.perform, lock: Redis}]");
     assert_eq!(possible(&project), ["Pay.perform payout"]);
+    assert_eq!(ids(&project), ["Redis:digest"]);
+}
+
+#[test]
+fn one_line_confirms_or_dismisses_the_function_of_one_module() {
+    let job =
+        |key: &str| format!("def run():\n    if redis.set('{key}', 1, nx=True, ex=60):\n        work()\n");
+    let project = Project::new(&[("send-mail.py", &job("digest")), ("pay.py", &job("payout"))]);
+    assert_eq!(possible(&project), ["pay.run payout", "send_mail.run digest"]);
+    project.write(".fencedlock.yaml", "notLocks: [send_mail.run]");
+    assert_eq!(possible(&project), ["pay.run payout"]);
+    project.write(".fencedlock.yaml", "wrappers: [{call: send_mail.run, lock: Redis}]");
+    assert_eq!(possible(&project), ["pay.run payout"]);
     assert_eq!(ids(&project), ["Redis:digest"]);
 }
 

@@ -47,7 +47,7 @@ impl Wrapper {
         }
     }
 
-    /// Whether it is this function of the type `owner`. `SyncJob.perform` is not the method of any other job.
+    /// Whether it is this function of the type or module `owner`. `SyncJob.perform` is not that of any other job.
     pub(super) fn is_function(&self, owner: Option<&str>, function: &str) -> bool {
         let mut parts = self.call.rsplit(['.', ':', '@']).filter(|part| !part.is_empty());
         let is_own = |(receiver, owner): (&str, &str)| {

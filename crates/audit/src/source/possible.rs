@@ -98,8 +98,8 @@ impl Explained {
     fn covers(&self, codebase: &Codebase<'_>, file: FileId, mention: &Mention) -> bool {
         let text = codebase.text(file);
         let scope = text.scope(mention.end);
-        let is_wrapper =
-            |name: &str| self.wrappers.iter().any(|own| own.is_function(scope.owner.as_deref(), name));
+        let owner = scope.owner.as_deref().unwrap_or_else(|| codebase.module(file));
+        let is_wrapper = |name: &str| self.wrappers.iter().any(|own| own.is_function(Some(owner), name));
         let is_string = |argument: &Range<usize>| {
             text.bare[argument.clone()].iter().take(3).any(|byte| *byte == IN_STRING)
         };

@@ -193,12 +193,13 @@ impl Resolver<'_> {
         (name, if is_command { CallKind::Command } else { CallKind::Other })
     }
 
-    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file. A method
-    /// with a common name also has its class.
+    /// The name with which `wrappers` confirms a possible match: that of its function, its class or its file. A function
+    /// with a common name also has its class, or else its module.
     fn taker(&self, file: FileId, found: &Match) -> (Option<String>, String) {
         let scope = self.codebase.text(file).scope(found.end);
         if let Some(function) = scope.function {
-            return (scope.owner.filter(|_| names::needs_type(&function)), function);
+            let owner = scope.owner.unwrap_or_else(|| names::words(self.codebase.module(file)).join("_"));
+            return (Some(owner).filter(|owner| !owner.is_empty() && names::needs_type(&function)), function);
         }
         let name = scope.owner.unwrap_or_else(|| {
             let stem =
