@@ -43,6 +43,8 @@ pub(super) struct Call {
     pub(super) kind: CallKind,
     pub(super) certainty: Certainty,
     pub(super) name: NameTemplate,
+    /// The other names that it has in subclasses. Each is a lock of its own.
+    pub(super) overrides: Vec<NameTemplate>,
     /// Whether the fixed text of `name` is only what a helper adds to each of its keys, or a table of locks.
     pub(super) has_open_name: bool,
     pub(super) expiry: Option<Expiry>,

@@ -34,6 +34,12 @@ pub(super) struct Uses {
     pub(super) others: Vec<usize>,
 }
 
+/// A class, as its file and the offset of its name.
+pub(super) type ClassId = (FileId, usize);
+
+/// The classes by their language family and by each name that follows their own in their declaration.
+pub(super) type ClassIndex = HashMap<(Language, String), Vec<ClassId>>;
+
 /// Search results by language family and word.
 pub(super) type SearchCache<T> = RefCell<HashMap<(Language, String), Rc<[T]>>>;
 
@@ -54,6 +60,7 @@ pub(super) struct Codebase<'a> {
     file_definitions: FileCache<Rc<[Definition]>>,
     file_uses: FileCache<Rc<Uses>>,
     pub(super) declared_types: FileCache<String>,
+    pub(super) classes: OnceCell<ClassIndex>,
 }
 
 impl<'a> Codebase<'a> {
@@ -68,6 +75,7 @@ impl<'a> Codebase<'a> {
             file_definitions: FileCache::default(),
             file_uses: FileCache::default(),
             declared_types: FileCache::default(),
+            classes: OnceCell::new(),
         }
     }
 

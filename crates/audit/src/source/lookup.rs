@@ -1,23 +1,26 @@
 //! Finds the declaration that a name refers to, in its function, its class, its file or another file.
 
-use std::{ops::Range, sync::LazyLock};
+use std::{collections::HashSet, ops::Range, sync::LazyLock};
 
 use fencedlock_catalog::systems::Language;
 use fencedlock_core::util::text::normalized;
 use memchr::memmem;
 
 use super::{
-    codebase::{Codebase, FileId, remembered},
+    codebase::{ClassId, ClassIndex, Codebase, FileId, remembered},
     function::Function,
     label::MAX_OCCURRENCES,
     lexer::{SourceText, is_word},
     names,
-    syntax::{LazyRegex, compile},
+    syntax::{LazyRegex, compile, lossy},
     template::has_identifier,
 };
 
 /// The maximum number of other files that are searched for a declaration.
 pub(super) const MAX_FILES: usize = 200;
+
+/// The maximum number of levels of subclasses that are searched.
+const MAX_INHERITANCE: usize = 8;
 
 /// A variable, field or constant as it is written, such as `self.key` or `Keys.ORDER`.
 pub(super) struct Reference<'a> {
@@ -111,6 +114,20 @@ impl SourceText<'_> {
         self.is_shared(at).then_some(value)
     }
 
+    /// The values that the class around `at` gives to a constant or field.
+    pub(super) fn class_values(&self, at: usize, reference: &Reference<'_>) -> Vec<Range<usize>> {
+        let scope = self.scope(at);
+        if scope.owner.is_none() || self.language == Language::Go {
+            return Vec::new();
+        }
+        let is_in_class = |found: &usize| self.enclosing_lines(*found).any(|line| line == scope.owner_line);
+        let value = |found: usize| {
+            self.shared_value(found, reference).filter(|_| self.scope(found).owner == scope.owner)
+        };
+        let later = self.occurrences_from(reference.name.as_bytes(), scope.owner_line.start);
+        later.take(MAX_OCCURRENCES).take_while(is_in_class).filter_map(value).collect()
+    }
+
     /// Whether the line at `at`, or one that encloses it, has a name.
     fn is_within(&self, at: usize, name: &str) -> bool {
         self.enclosing_lines(at).any(|line| has_identifier(&self.text(line), name))
@@ -129,17 +146,9 @@ impl Codebase<'_> {
             let is_known = reference.is_constant() || names::is_key(qualifier);
             return definitions().filter(|own| is_known && is_named(own)).map(|(_, value)| value).collect();
         }
-        let scope = text.scope(at);
-        if scope.owner.is_some() && text.language != Language::Go {
-            let is_in_class =
-                |found: &usize| text.enclosing_lines(*found).any(|line| line == scope.owner_line);
-            let in_class = text.occurrences_from(name, scope.owner_line.start).take(MAX_OCCURRENCES);
-            let values = in_class.take_while(is_in_class).filter_map(defined);
-            let values = values.filter(|(found, _)| text.scope(*found).owner == scope.owner);
-            let values: Vec<_> = values.map(|(_, value)| value).collect();
-            if !values.is_empty() {
-                return values;
-            }
+        let values = text.class_values(at, reference);
+        if !values.is_empty() {
+            return values;
         }
         // An enclosing class and a superclass are named in the lines around the use.
         let is_visible =
@@ -192,6 +201,42 @@ impl Codebase<'_> {
             values.retain(is_imported);
         }
         values
+    }
+
+    /// Each class that inherits from `owner`, followed by the classes between the two.
+    pub(super) fn subclasses(&self, file: FileId, owner: String) -> Vec<Vec<ClassId>> {
+        let classes = self.classes.get_or_init(|| self.index_classes());
+        let family = self.files[file].language.family();
+        let (mut found, mut seen) = (Vec::new(), HashSet::new());
+        let mut pending: Vec<(String, Vec<ClassId>)> = vec![(owner, Vec::new())];
+        while let Some((name, above)) = pending.pop() {
+            for &(other, at) in classes.get(&(family, name)).into_iter().flatten() {
+                let text = self.text(other);
+                // The index also has the matches in comments and strings.
+                if above.len() < MAX_INHERITANCE && is_word(text.bare[at]) && seen.insert((other, at)) {
+                    let mut lineage = vec![(other, at)];
+                    lineage.extend_from_slice(&above);
+                    pending.push((text.text(at..text.word_end(at)), lineage.clone()));
+                    found.push(lineage);
+                }
+            }
+        }
+        found
+    }
+
+    fn index_classes(&self) -> ClassIndex {
+        static CLASS: LazyRegex = LazyLock::new(|| compile(r"\bclass +(?:\w+::)*(\w+)([^\n{#/]*)"));
+        let mut classes = ClassIndex::new();
+        for (file, scan) in self.files.iter().enumerate() {
+            for found in CLASS.iter().flat_map(|class| class.captures_iter(&scan.text)) {
+                let (Some(name), Some(rest)) = (found.get(1), found.get(2)) else { continue };
+                let words = rest.as_bytes().split(|byte| !is_word(*byte)).map(lossy);
+                for word in words.filter(|word| !word.is_empty()) {
+                    classes.entry((scan.language.family(), word)).or_default().push((file, name.start()));
+                }
+            }
+        }
+        classes
     }
 
     /// The types and constructors with which a name is declared, separated by spaces. A declaration in its own

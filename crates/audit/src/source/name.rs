@@ -1,13 +1,13 @@
 //! Evaluates the expression that names a lock, through variables, constants, format strings and functions
 //! that build keys.
 
-use std::{cell::Cell, ops::Range, sync::LazyLock};
+use std::{cell::Cell, collections::HashSet, ops::Range, sync::LazyLock};
 
 use fencedlock_catalog::systems::{Argument, Language};
 use fencedlock_core::util::text::normalized;
 
 use super::{
-    codebase::{Codebase, Definition, FileId},
+    codebase::{ClassId, Codebase, Definition, FileId},
     function::Function,
     lexer::{IN_STRING, is_word},
     lookup::Reference,
@@ -23,11 +23,32 @@ const MAX_STEPS: u32 = 48;
 pub(super) struct Evaluator<'a> {
     codebase: &'a Codebase<'a>,
     steps: Cell<u32>,
+    /// The subclass for which the name is derived, and the classes above it. Their members hide the others.
+    lineage: Vec<ClassId>,
+    /// Whether the name has a member that a subclass can override.
+    has_member: Cell<bool>,
 }
 
 impl<'a> Evaluator<'a> {
     pub(super) const fn new(codebase: &'a Codebase<'a>) -> Self {
-        Self { codebase, steps: Cell::new(0) }
+        Self { codebase, steps: Cell::new(0), lineage: Vec::new(), has_member: Cell::new(false) }
+    }
+
+    /// The other names that the call at `at` has in the subclasses of its class. `derive` repeats the steps with
+    /// which this evaluator has derived `name`.
+    pub(super) fn overrides(
+        &self,
+        file: FileId,
+        at: usize,
+        name: &NameTemplate,
+        derive: impl Fn(&Self) -> NameTemplate,
+    ) -> Vec<NameTemplate> {
+        let owner = if self.has_member.get() { self.codebase.text(file).scope(at).owner } else { None };
+        let Some(owner) = owner else { return Vec::new() };
+        let mut shapes = HashSet::from([name.shape()]);
+        let subclasses = self.codebase.subclasses(file, owner).into_iter();
+        let derived = subclasses.map(|lineage| derive(&Self { lineage, ..Self::new(self.codebase) }));
+        derived.filter(|other| other.is_resolved() && shapes.insert(other.shape())).collect()
     }
 
     /// The value of an argument, unless that is a duration, a connection or code to run.
@@ -303,6 +324,13 @@ impl<'a> Evaluator<'a> {
         {
             return NameTemplate::at_run_time(path);
         }
+        // PHP's `self::` never reaches a subclass.
+        if reference.is_member
+            && !path.starts_with("self::")
+            && let Some(value) = self.overridden(&reference)
+        {
+            return value;
+        }
         let own = self.codebase.own_values(file, at, &reference);
         if !own.is_empty() {
             // Two files can read a constant with the same name from different settings.
@@ -318,6 +346,15 @@ impl<'a> Evaluator<'a> {
             .filter(NameTemplate::is_specific)
             .or_else(|| self.imported(file, at, &reference))
             .unwrap_or(unknown)
+    }
+
+    /// The value that the nearest class of the lineage gives to a member.
+    fn overridden(&self, member: &Reference<'_>) -> Option<NameTemplate> {
+        self.has_member.set(true);
+        self.lineage.iter().find_map(|&(file, at)| {
+            let values = self.codebase.text(file).class_values(at, member).into_iter();
+            values.map(|value| self.expression(file, value)).find(NameTemplate::is_specific)
+        })
     }
 
     /// The value of a constant or field in other files, if they agree on it.

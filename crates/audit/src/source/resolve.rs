@@ -115,10 +115,12 @@ impl Resolver<'_> {
         if !has_receiver || has_sql || self.by_end.contains_key(&(file, *end)) {
             return;
         }
-        let (name, kind) = self.name_of(file, found);
+        let evaluator = Evaluator::new(self.codebase);
+        let (name, kind) = self.name_of(&evaluator, file, found);
         if self.known_call(file, *end, &name).is_some() {
             return;
         }
+        let overrides = evaluator.overrides(file, *end, &name, |other| self.name_of(other, file, found).0);
         let label = if definition.sql {
             text.sql_label(*end)
         } else {
@@ -134,7 +136,7 @@ impl Resolver<'_> {
         let call = self.call(file, *end, arguments, pattern.api.clone(), certainty, name);
         // A table with a column of names has a lock for each of them.
         let has_open_name = kind == CallKind::Row && is_match(&KEY_COLUMN, &text.code[arguments.clone()]);
-        self.add(Call { kind, has_open_name, expiry, label, ..call });
+        self.add(Call { kind, overrides, has_open_name, expiry, label, ..call });
     }
 
     /// The call that already stands for the one at `end`. A line has a second call only if it calls one function for
@@ -152,8 +154,8 @@ impl Resolver<'_> {
         self.by_end.get(&(file, end)).or_else(on_line).copied()
     }
 
-    fn name_of(&self, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
-        let (text, evaluator) = (self.codebase.text(file), Evaluator::new(self.codebase));
+    fn name_of(&self, evaluator: &Evaluator<'_>, file: FileId, found: &Match) -> (NameTemplate, CallKind) {
+        let text = self.codebase.text(file);
         let (Match { pattern, arguments, end, .. }, definition) = (found, &found.pattern.definition);
         let name = if let Some(name) = &found.captured {
             match definition.sql.then(|| evaluator.row_key(file, arguments)) {
@@ -240,16 +242,15 @@ impl Resolver<'_> {
             };
             PossibleSite { place, function: text.function_name(end), lock: name.show() }
         };
-        let (name, kind) = self.name_of(file, found);
+        let (name, kind) = self.name_of(&Evaluator::new(self.codebase), file, found);
         let mut sites = vec![site(file, found.end, &name)];
         if let Some(helper) =
             follow.then(|| Helper::around(self.codebase, file, found.end, &name, kind, &[])).flatten()
         {
-            let callers = helper.callers(self.codebase).into_iter();
-            sites.extend(
-                callers
-                    .map(|caller| site(caller.file, caller.end, &self.bind(&helper, &name, kind, &caller))),
-            );
+            for caller in helper.callers(self.codebase) {
+                let bound = self.bind(&Evaluator::new(self.codebase), &helper, &name, kind, &caller);
+                sites.push(site(caller.file, caller.end, &bound));
+            }
         }
         let (owner, taker) = self.taker(file, found);
         Some(PossibleLock {
@@ -305,6 +306,7 @@ impl Resolver<'_> {
             kind: CallKind::Other,
             certainty,
             name,
+            overrides: Vec::new(),
             has_open_name: false,
             expiry: None,
             label: None,
@@ -392,7 +394,11 @@ impl Resolver<'_> {
     fn add_caller(&mut self, inner: CallId, helper: &Helper, caller: &Caller) -> bool {
         let text = self.codebase.text(caller.file);
         let Call { api, certainty, kind, name: inner_name, has_open_name, expiry, .. } = &self.calls[inner];
-        let name = self.bind(helper, inner_name, *kind, caller);
+        let evaluator = Evaluator::new(self.codebase);
+        let name = self.bind(&evaluator, helper, inner_name, *kind, caller);
+        let overrides = evaluator.overrides(caller.file, caller.end, &name, |other| {
+            self.bind(other, helper, inner_name, *kind, caller)
+        });
         let selects_row =
             *kind == CallKind::Row && helper.row_parameter().is_some_and(|own| own.name != "id");
         let is_unchanged = name.shape() == inner_name.shape();
@@ -403,6 +409,7 @@ impl Resolver<'_> {
             kind: if *kind == CallKind::Row && is_unchanged { CallKind::Row } else { CallKind::Other },
             has_open_name: is_unchanged
                 && (*has_open_name || selects_row || helper.wraps_any_key(inner_name)),
+            overrides,
             expiry: expiry.flatten(),
             ..self.call(
                 caller.file,
@@ -436,6 +443,7 @@ impl Resolver<'_> {
                 || !known.name.is_specific() && call.name.is_specific()
             {
                 (known.name, known.has_open_name, known.kind) = (call.name, call.has_open_name, call.kind);
+                known.overrides = call.overrides;
             }
             known.expiry = call.expiry;
         }
@@ -444,8 +452,15 @@ impl Resolver<'_> {
     }
 
     /// The name of a helper's lock at one of its calls.
-    fn bind(&self, helper: &Helper, name: &NameTemplate, kind: CallKind, caller: &Caller) -> NameTemplate {
-        let (text, evaluator) = (self.codebase.text(caller.file), Evaluator::new(self.codebase));
+    fn bind(
+        &self,
+        evaluator: &Evaluator<'_>,
+        helper: &Helper,
+        name: &NameTemplate,
+        kind: CallKind,
+        caller: &Caller,
+    ) -> NameTemplate {
+        let text = self.codebase.text(caller.file);
         let parameters = &helper.function.parameters;
         // A local function uses the variables of the function around it.
         if parameters.is_empty()
@@ -521,6 +536,7 @@ impl Resolver<'_> {
                 None => internals.push(describer.describe(id)),
             }
         }
+        selected.extend(all().flat_map(|id| describer.describe_overrides(id)));
         Sites::identify(&mut selected);
         (selected, internals)
     }

@@ -93,6 +93,18 @@ impl<'a, 'c: 'a> Sites<'a, 'c> {
         }
     }
 
+    /// Describes a call once for each name that it has in a subclass.
+    pub(super) fn describe_overrides(&self, id: CallId) -> Vec<LockSite> {
+        let names = self.calls[id].overrides.iter();
+        names
+            .map(|name| LockSite {
+                subject: Subject::Name(name.shape()),
+                name: name.show(),
+                ..self.describe(id)
+            })
+            .collect()
+    }
+
     fn reference(&self, id: CallId) -> CallReference {
         let Call { file, end, label, .. } = &self.calls[id];
         let function = self.codebase.text(*file).scope(*end).function;

@@ -362,6 +362,25 @@ fn driver_for_development_shows_no_database() {
 }
 
 #[test]
+fn subclass_that_overrides_the_key_has_its_own_lock() {
+    let subclasses = "class Pay(Job):\n    KEY = 'pay'\nclass Same(Job):\n    pass\nclass Mail(Same):\n    KEY = 'mail'\n\
+                      class Other:\n    KEY = 'other'\n";
+    let helper = "def take_lock(name):\n    return redis.lock(name)\n";
+    for (start, call) in [("", "redis.lock"), (helper, "take_lock")] {
+        let base = format!(
+            "{start}class Job:\n    KEY = 'job'\n    def run(self):\n        with {call}(self.KEY):\n            work()\n"
+        );
+        let expected = ["Redis:job", "Redis:mail", "Redis:pay"];
+        assert_eq!(identities(&[("a.py", &base), ("b.py", subclasses)]), expected, "{call}");
+        assert_eq!(identities(&[("a.py", &format!("{base}{subclasses}"))]), expected, "{call}");
+    }
+    let php = "<?php\nclass Job {\n  const KEY = 'job';\n  function run() {\n    Cache::lock(static::KEY, 5);\n  }\n}\n\
+               class Pay extends Job {\n  const KEY = 'pay';\n}\n";
+    assert_eq!(identities(&[("a.php", php)]), ["cache:job", "cache:pay"]);
+    assert_eq!(identities(&[("a.php", &php.replace("static", "self"))]), ["cache:job"]);
+}
+
+#[test]
 fn function_that_is_named_like_a_release_hides_only_a_lock_that_another_takes() {
     let refresh = "def refresh_prices():\n    with redis.lock('prices'):\n        work()\n";
     let with = |name: &str| found(&[("lock_jobs.py", &format!("{refresh}redis.lock('{name}')"))]);
