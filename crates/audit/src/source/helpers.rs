@@ -110,6 +110,21 @@ impl Helper {
         })
     }
 
+    /// Its file, and the offset of its name.
+    pub(super) const fn place(&self) -> (FileId, usize) {
+        (self.file, self.function.at)
+    }
+
+    /// Whether the parameters reach `name` in another way than they reach `earlier`, as far as the code shows.
+    pub(super) fn has_other_key(&self, name: &NameTemplate, earlier: &NameTemplate) -> bool {
+        let mut parameters = self.function.parameters.iter();
+        self.usage == Usage::Call
+            && depends_on_parameter(&self.function, name)
+            && (earlier.is_specific() || depends_on_parameter(&self.function, earlier))
+            && (name.shape() != earlier.shape()
+                || parameters.any(|own| name.depends_on(&own.name) != earlier.depends_on(&own.name)))
+    }
+
     /// Whether the callers choose the lock, as opposed to a helper for one lock or one family of keys.
     pub(super) fn is_generic(&self, name: &NameTemplate) -> bool {
         match self.usage {

@@ -37,6 +37,9 @@ use super::{
 /// The number of possible locks whose helper's callers are searched. Each search reads all files.
 const MAX_FOLLOWED_POSSIBLE_LOCKS: usize = 50;
 
+/// The number of locks in one helper that are followed to its callers. Nested helpers multiply them.
+const MAX_LOCKS_OF_HELPER: usize = 8;
+
 struct Resolver<'a> {
     codebase: &'a Codebase<'a>,
     /// The functions that the configuration names as helpers.
@@ -46,8 +49,8 @@ struct Resolver<'a> {
     by_end: HashMap<(FileId, usize), CallId>,
     /// The last call on each line.
     by_line: HashMap<(FileId, u32), CallId>,
-    /// The first call in each helper, by the offset of the helper's name.
-    helpers: HashMap<(FileId, usize), CallId>,
+    /// The first call for each lock of a helper, by the helper's place.
+    helpers: HashMap<(FileId, usize), Vec<CallId>>,
     /// The variables that hold a lock, by their file, the start of their function, and their name.
     handles: HashSet<(FileId, usize, String)>,
 }
@@ -358,19 +361,25 @@ impl Resolver<'_> {
         else {
             return;
         };
-        let first = *self.helpers.entry((helper.file, helper.function.at)).or_insert(id);
-        if first == id {
+        let earlier = self.helpers.entry(helper.place()).or_default();
+        let is_fixed = call.name.is_specific() && !helper.is_generic(&call.name);
+        let has_other_shape = |first: &CallId| call.name.shape() != self.calls[*first].name.shape();
+        if earlier.len() == MAX_LOCKS_OF_HELPER || is_fixed && earlier.first().is_some_and(has_other_shape) {
+            // The helper takes another lock, which its callers do not show.
+            return;
+        }
+        let is_same_lock = |other: &CallId| {
+            let other = &self.calls[*other];
+            [call.kind, other.kind].contains(&CallKind::Row) || !helper.has_other_key(&call.name, &other.name)
+        };
+        let same = earlier.iter().copied().find(is_same_lock);
+        if let Some(same) = same {
+            self.calls[id].is_used = self.calls[same].is_used;
+        } else {
+            earlier.push(id);
             for caller in helper.callers(self.codebase) {
                 self.calls[id].is_used |= self.add_caller(id, &helper, &caller);
             }
-        } else if call.name.is_specific()
-            && call.name.shape() != self.calls[first].name.shape()
-            && !helper.is_generic(&call.name)
-        {
-            // The helper takes a second lock, which its callers do not show.
-            return;
-        } else {
-            self.calls[id].is_used = self.calls[first].is_used;
         }
         self.calls[id].helper = Some(helper);
     }
@@ -420,7 +429,14 @@ impl Resolver<'_> {
                 name,
             )
         };
-        let Some(known) = self.known_call(caller.file, caller.end, &call.name) else {
+        // A call has a site for each lock of its helper.
+        let locks = self.helpers.get(&helper.place()).map(Vec::as_slice).unwrap_or_default();
+        let is_other_lock = |known: &Call| {
+            known.reaches.first().is_some_and(|first| *first != inner && locks.contains(first))
+                && known.name.expression() != call.name.expression()
+        };
+        let known = self.known_call(caller.file, caller.end, &call.name);
+        let Some(known) = known.filter(|known| !is_other_lock(&self.calls[*known])) else {
             call.label =
                 text.label(caller.arguments.clone(), &usual_arguments(), text.scope(caller.end).start);
             call.reaches.push(inner);
@@ -516,9 +532,9 @@ impl Resolver<'_> {
         }
         for id in all().filter(|id| !served.contains(id) && self.calls[*id].reaches.is_empty()) {
             let call = &self.calls[id];
-            let is_first =
-                |helper: &Helper| self.helpers.get(&(helper.file, helper.function.at)) == Some(&id);
-            if call.helper.as_ref().is_some_and(is_first)
+            let is_followed =
+                |helper: &Helper| self.helpers.get(&helper.place()).is_some_and(|locks| locks.contains(&id));
+            if call.helper.as_ref().is_some_and(is_followed)
                 && (!call.is_generic() || served_families.insert(family(call)))
             {
                 sites.entry(id).or_insert_with(|| {

@@ -381,6 +381,27 @@ fn subclass_that_overrides_the_key_has_its_own_lock() {
 }
 
 #[test]
+fn caller_takes_each_lock_of_its_helper() {
+    let code = |first: &str, second: &str| {
+        format!(
+            "def with_locks(key, other_key, work):\n    with redis.lock({first}):\n        with redis.lock({second}):\n            \
+             work()\nwith_locks('a', 'b', f)\n"
+        )
+    };
+    for (first, second, expected) in [
+        ("key", "other_key", vec!["a.py:5 a", "a.py:5 b"]),
+        ("f'read:{key}'", "f'write:{key}'", vec!["a.py:5 read:a", "a.py:5 write:a"]),
+        ("'all'", "key", vec!["a.py:5 a", "a.py:5 all"]),
+        ("key", "key", vec!["a.py:5 a"]),
+    ] {
+        assert_eq!(found(&[("a.py", &code(first, second))]), expected, "{first}, {second}");
+    }
+    let outer = "def with_both_locks(name, work):\n    with_locks(f'x:{name}', f'y:{name}', work)\nwith_both_locks('c', f)";
+    let nested = format!("{}{outer}", code("key", "other_key"));
+    assert_eq!(identities(&[("a.py", &nested)]), ["Redis:a", "Redis:b", "Redis:x:c", "Redis:y:c"]);
+}
+
+#[test]
 fn function_that_is_named_like_a_release_hides_only_a_lock_that_another_takes() {
     let refresh = "def refresh_prices():\n    with redis.lock('prices'):\n        work()\n";
     let with = |name: &str| found(&[("lock_jobs.py", &format!("{refresh}redis.lock('{name}')"))]);
