@@ -8,11 +8,14 @@ use fencedlock_core::util::text::normalized;
 use super::{
     codebase::{Codebase, FileId},
     helpers::{Helper, Usage},
-    lexer::SourceText,
+    lexer::{SourceText, is_word},
     names,
     syntax::{LazyRegex, compile, is_match},
     template::has_identifier,
 };
+
+/// The number of helpers with one name that are compared with each call of that name.
+pub(super) const MAX_NAMESAKES: usize = 32;
 
 /// The reason to believe that a call reaches a helper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,12 +41,19 @@ fn type_name(name: &str) -> String {
 }
 
 impl Helper {
-    pub(super) fn callers(&self, codebase: &Codebase<'_>) -> Vec<Caller> {
-        let files = codebase.files_with(self.file, &self.name);
+    /// With `only_nearby`, it searches only its own file, or only its type if that file has many of its namesakes.
+    pub(super) fn callers(&self, codebase: &Codebase<'_>, only_nearby: bool) -> Vec<Caller> {
+        let files: Vec<FileId> = if only_nearby {
+            vec![self.file]
+        } else {
+            let files = codebase.files_with(self.file, &self.name);
+            files.iter().copied().filter(|file| self.may_be_used_in(codebase, *file)).collect()
+        };
+        let only_own = only_nearby && codebase.definitions_in(self.file, &self.name).len() > MAX_NAMESAKES;
         let mut callers = Vec::new();
-        for &file in files.iter().filter(|file| self.may_be_used_in(codebase, **file)) {
+        for file in files {
             let text = codebase.text(file);
-            for at in self.candidates(codebase, file) {
+            for at in self.candidates(codebase, file, only_own) {
                 let name = at..at + self.name.len();
                 let is_recursive =
                     file == self.file && (self.function.at..self.function.body.end).contains(&at);
@@ -63,14 +73,15 @@ impl Helper {
     }
 
     /// The offsets at which a file may use the helper. Another type that calls its own method does not.
-    fn candidates(&self, codebase: &Codebase<'_>, file: FileId) -> Vec<usize> {
+    fn candidates(&self, codebase: &Codebase<'_>, file: FileId, only_own: bool) -> Vec<usize> {
         if self.usage != Usage::Call {
             return codebase.text(file).occurrences(self.name.as_bytes()).collect();
         }
         let uses = codebase.uses(file, &self.name);
         let own =
             self.owner.as_ref().filter(|_| file == self.file).and_then(|owner| uses.by_owner.get(owner));
-        own.into_iter().flatten().chain(&uses.others).copied().collect()
+        let others: &[usize] = if only_own { &[] } else { uses.others.as_slice() };
+        own.into_iter().flatten().chain(others).copied().collect()
     }
 
     /// Spares the files that only share a common word, such as `run`, with the helper.
@@ -179,12 +190,7 @@ impl Helper {
         if is_own(receiver) || declared.split(|c: char| !c.is_ascii_alphanumeric()).any(is_own) {
             return Some(CallEvidence::Declaration);
         }
-        let definitions = codebase.definitions(file, &self.name);
-        let mut others = definitions
-            .iter()
-            .filter(|other| other.file != self.file)
-            .filter_map(|other| other.owner.as_deref());
-        if others.any(|owner| has_identifier(&declared, owner) || type_name(owner) == type_name(receiver)) {
+        if self.has_other_type(codebase, file, receiver, &declared) {
             return None;
         }
         // An interface hides the helper's type, but is named after locks too.
@@ -202,13 +208,35 @@ impl Helper {
             .or_else(|| self.by_name(codebase, file))
     }
 
+    /// Whether a receiver is named after, or `declared` as, another type that has a method with the helper's name.
+    fn has_other_type(&self, codebase: &Codebase<'_>, file: FileId, receiver: &str, declared: &str) -> bool {
+        let owners = codebase.cached(&codebase.owners, file, &self.name, || {
+            let definitions = codebase.definitions(file, &self.name);
+            let owners = definitions.iter().filter_map(|definition| definition.owner.clone());
+            let mut owners: Vec<(String, String)> = owners.map(|owner| (type_name(&owner), owner)).collect();
+            owners.sort_unstable();
+            owners.into()
+        });
+        let is_other = |word: &str| {
+            self.owner.as_deref() != Some(word)
+                && owners.binary_search(&(type_name(word), word.to_owned())).is_ok()
+        };
+        let named = type_name(receiver);
+        owners.binary_search_by(|(plain, _)| plain.cmp(&named)).is_ok()
+            || declared.split(|c: char| !u8::try_from(c).is_ok_and(is_word)).any(is_other)
+    }
+
     /// Accepts a name that only a lock function would have, or a compound name that nothing else has.
     fn by_name(&self, codebase: &Codebase<'_>, file: FileId) -> Option<CallEvidence> {
         let is_unique = || {
             names::words(self.name.trim_end_matches("Async")).len() > 1
                 && !names::mentions_lock(&self.name)
                 && normalized(&self.name) != "tryacquire"
-                && codebase.definitions(file, &self.name).iter().all(|other| other.file == self.file)
+                && {
+                    // They are in the order of their files.
+                    let all = codebase.definitions(file, &self.name);
+                    all.first().into_iter().chain(all.last()).all(|other| other.file == self.file)
+                }
         };
         (names::is_distinctive(&self.name) || is_unique()).then_some(CallEvidence::Name)
     }

@@ -56,6 +56,8 @@ pub(super) struct Codebase<'a> {
     mentions: SearchCache<FileId>,
     definitions: SearchCache<Definition>,
     pub(super) shared_declarations: SearchCache<String>,
+    /// The types that define a method, each as its plain name and as it is written, sorted.
+    pub(super) owners: SearchCache<(String, String)>,
     file_mentions: FileCache<bool>,
     file_definitions: FileCache<Rc<[Definition]>>,
     file_uses: FileCache<Rc<Uses>>,
@@ -71,6 +73,7 @@ impl<'a> Codebase<'a> {
             mentions: SearchCache::default(),
             definitions: SearchCache::default(),
             shared_declarations: SearchCache::default(),
+            owners: SearchCache::default(),
             file_mentions: FileCache::default(),
             file_definitions: FileCache::default(),
             file_uses: FileCache::default(),

@@ -15,7 +15,7 @@ use fencedlock_catalog::{
 use super::{
     api::LockApi,
     call::{Call, CallId, Certainty, MAX_DEPTH, Role, chain, reached},
-    callers::{CallEvidence, Caller},
+    callers::{CallEvidence, Caller, MAX_NAMESAKES},
     clients::ProjectClients,
     codebase::{Codebase, FileId},
     dependencies::DependencyFile,
@@ -51,6 +51,8 @@ struct Resolver<'a> {
     by_line: HashMap<(FileId, u32), CallId>,
     /// The first call for each lock of a helper, by the helper's place.
     helpers: HashMap<(FileId, usize), Vec<CallId>>,
+    /// The places of the first helpers with each name.
+    namesakes: HashMap<String, HashSet<(FileId, usize)>>,
     /// The variables that hold a lock, by their file, the start of their function, and their name.
     handles: HashSet<(FileId, usize, String)>,
 }
@@ -65,6 +67,7 @@ pub fn resolve(files: &[FileScan], dependencies: &[DependencyFile], patterns: &P
         by_end: HashMap::new(),
         by_line: HashMap::new(),
         helpers: HashMap::new(),
+        namesakes: HashMap::new(),
         handles: HashSet::new(),
     };
     let matches =
@@ -250,7 +253,7 @@ impl Resolver<'_> {
         if let Some(helper) =
             follow.then(|| Helper::around(self.codebase, file, found.end, &name, kind, &[])).flatten()
         {
-            for caller in helper.callers(self.codebase) {
+            for caller in helper.callers(self.codebase, false) {
                 let bound = self.bind(&Evaluator::new(self.codebase), &helper, &name, kind, &caller);
                 sites.push(site(caller.file, caller.end, &bound));
             }
@@ -377,7 +380,12 @@ impl Resolver<'_> {
             self.calls[id].is_used = self.calls[same].is_used;
         } else {
             earlier.push(id);
-            for caller in helper.callers(self.codebase) {
+            let namesakes = self.namesakes.entry(helper.name.clone()).or_default();
+            if namesakes.len() < MAX_NAMESAKES {
+                namesakes.insert(helper.place());
+            }
+            let only_nearby = !namesakes.contains(&helper.place());
+            for caller in helper.callers(self.codebase, only_nearby) {
                 self.calls[id].is_used |= self.add_caller(id, &helper, &caller);
             }
         }
@@ -399,7 +407,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// Records a call of the helper around `inner`. Returns false if a library explains the call better.
+    /// Records a call of the helper around `inner`. Returns false if a library explains the call better, or if the
+    /// call shows the lock of another helper with this name.
     fn add_caller(&mut self, inner: CallId, helper: &Helper, caller: &Caller) -> bool {
         let text = self.codebase.text(caller.file);
         let Call { api, certainty, kind, name: inner_name, has_open_name, expiry, .. } = &self.calls[inner];
@@ -451,6 +460,8 @@ impl Resolver<'_> {
         if is_library && caller.evidence == CallEvidence::Name {
             return false;
         }
+        let is_shown =
+            known.reaches.is_empty() || !call.name.is_resolved() || known.name.shape() == call.name.shape();
         if known.reaches.is_empty() {
             if known.certainty != Certainty::Configured {
                 known.api = call.api;
@@ -464,7 +475,7 @@ impl Resolver<'_> {
             known.expiry = call.expiry;
         }
         known.reaches.push(inner);
-        true
+        is_shown
     }
 
     /// The name of a helper's lock at one of its calls.

@@ -1,11 +1,12 @@
 //! Tests the parts of the search that all patterns share. The catalogue's examples test each pattern.
 
-use std::path::Path;
+use std::{collections::HashSet, path::Path};
 
 use proptest::prelude::*;
 
 use super::{
-    DependencyFile, LockSite, Patterns, ProjectClients, SourceKind, classify, decode, resolve, scan,
+    DependencyFile, LockSite, Patterns, ProjectClients, SourceKind, callers::MAX_NAMESAKES, classify, decode,
+    resolve, scan,
 };
 
 fn sites(files: &[(&str, &str)]) -> Vec<LockSite> {
@@ -399,6 +400,27 @@ fn caller_takes_each_lock_of_its_helper() {
     let outer = "def with_both_locks(name, work):\n    with_locks(f'x:{name}', f'y:{name}', work)\nwith_both_locks('c', f)";
     let nested = format!("{}{outer}", code("key", "other_key"));
     assert_eq!(identities(&[("a.py", &nested)]), ["Redis:a", "Redis:b", "Redis:x:c", "Redis:y:c"]);
+}
+
+#[test]
+fn helpers_with_one_name_keep_their_locks() {
+    let code = |count: usize, is_declared: bool| {
+        let class = |number: usize| {
+            let value = if is_declared { format!("C{number}()") } else { "x.next".to_owned() };
+            format!(
+                "class C{number}:\n    def with_lock(self, id, work):\n        with redis.lock(f'c{number}:{{id}}'):\n            \
+                 work()\ndef f{number}(x):\n    s{number} = {value}\n    s{number}.with_lock(x, g)\n"
+            )
+        };
+        (0..count).map(class).collect::<Vec<_>>().concat()
+    };
+    assert_eq!(found(&[("a.py", &code(2, true))]), ["a.py:7 c0:{id}", "a.py:14 c1:{id}"]);
+    let count = 2 * MAX_NAMESAKES;
+    for is_declared in [true, false] {
+        let sites = sites(&[("a.py", &code(count, is_declared))]);
+        assert_eq!(sites.iter().map(|site| &site.id).collect::<HashSet<_>>().len(), count, "{is_declared}");
+        assert!(sites.iter().all(|site| site.helpers.len() <= MAX_NAMESAKES), "{is_declared}");
+    }
 }
 
 #[test]
