@@ -34,10 +34,10 @@ impl ClusterDiagnosis {
                 self.findings.push(Finding::failed_check(cause.to_string(), None));
             }
             Err(StoreError::Unreachable(cause)) => {
-                self.unknown.push(format!("{part} could not be read: {cause}"))
+                self.unknown.push(format!("{part} could not be read: {cause}"));
             }
             Err(timeout @ StoreError::TimedOut(_)) => {
-                self.unknown.push(format!("{part} could not be read: {timeout}"))
+                self.unknown.push(format!("{part} could not be read: {timeout}"));
             }
         }
         None

@@ -67,13 +67,13 @@ impl SourceText<'_> {
             Some(open + 1..close)
         };
         match (self.language, rest) {
-            (Language::Ruby, [b'!' | b'?', b'!' | b'?', ..]) => Some(at..at),
+            (Language::Ruby, [b'!' | b'?', b'!' | b'?', ..])
+            | (Language::Ruby | Language::Kotlin, [b' ', b'{', ..]) => Some(at..at),
             (Language::Ruby, [b'!' | b'?', ..]) => self.argument_list(at + 1).or(Some(at..at)),
             (_, [b'(', ..]) | (Language::Go | Language::Rust, [b'{', ..]) => between(at),
             (Language::Java | Language::Kotlin | Language::TypeScript | Language::CSharp, [b'<', ..]) => {
                 between(at + memchr::memmem::find(rest, b">(")? + 1)
             }
-            (Language::Ruby | Language::Kotlin, [b' ', b'{', ..]) => Some(at..at),
             (Language::Ruby, [b' ', first, ..]) if is_word(*first) || b":@\"'".contains(first) => {
                 let line = &self.bare[at..self.line_end(at)];
                 let is_condition =

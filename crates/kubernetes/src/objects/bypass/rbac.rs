@@ -70,19 +70,20 @@ impl Rbac {
         roles: Vec<Role>,
         bindings: Vec<RoleBinding>,
     ) -> Self {
-        let mut rules = BTreeMap::new();
+        let mut rules_by_role = BTreeMap::new();
         for role in cluster_roles {
-            rules.insert((None, role.name_any()), Arc::new(role.rules.unwrap_or_default()));
+            rules_by_role.insert((None, role.name_any()), Arc::new(role.rules.unwrap_or_default()));
         }
         for role in roles {
-            rules.insert((role.namespace(), role.name_any()), Arc::new(role.rules.unwrap_or_default()));
+            rules_by_role
+                .insert((role.namespace(), role.name_any()), Arc::new(role.rules.unwrap_or_default()));
         }
         let resolve = |namespace: Option<String>, name: String, role: RoleRef, listed: Vec<rbac::Subject>| {
             let role_namespace = if role.kind == "ClusterRole" { None } else { namespace.clone() };
             let kind = if namespace.is_some() { "RoleBinding" } else { "ClusterRoleBinding" };
             let home = namespace.as_deref().unwrap_or_default();
             Some(ResolvedBinding {
-                rules: Arc::clone(rules.get(&(role_namespace, role.name))?),
+                rules: Arc::clone(rules_by_role.get(&(role_namespace, role.name))?),
                 source: source(kind, namespace.as_deref(), &name),
                 subjects: listed.iter().map(|subject| Subject::from_rbac(subject, home)).collect(),
                 namespace,
