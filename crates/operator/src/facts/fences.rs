@@ -15,7 +15,7 @@ use crate::{
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{FenceRead, Shard},
     state::{
-        background::{JobEvent, JobFailure, JobProgress},
+        background::{JobEvent, JobFailure, JobProgress, with_backend_timeout},
         outages::StoreId,
     },
 };
@@ -145,8 +145,7 @@ pub(crate) fn forget_fences(shard: &Shard, entries: &[BoundaryEntry]) {
 async fn observe(backend: Arc<dyn Backend>, timeout: Duration) -> Result<FenceRead, JobFailure> {
     let read = backend.queue_fence_read().await?;
     let started = Instant::now();
-    let observation =
-        tokio::time::timeout(timeout, read).await.map_err(|_| backend.timeout_error(timeout))??;
+    let observation = with_backend_timeout(&*backend, timeout, read).await?;
     Ok((started, observation))
 }
 

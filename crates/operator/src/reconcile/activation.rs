@@ -18,7 +18,7 @@ use crate::{
     objects::key::{ObjectKey, key_of, spec_version},
     shard::{Shard, activation_id},
     state::{
-        background::{JobEvent, JobFailure, JobProgress},
+        background::{JobEvent, JobFailure, JobProgress, with_backend_timeout},
         outages::StoreId,
     },
 };
@@ -101,9 +101,8 @@ pub(crate) fn activate(
         }
         let started = Instant::now();
         let is_withdrawn = proofs.hold_withdrawal(&boundary_key, timeout) && is_withdrawal_stored;
-        let handover = tokio::time::timeout(timeout, backend.activate(&owner, is_withdrawn))
+        let handover = with_backend_timeout(&*backend, timeout, backend.activate(&owner, is_withdrawn))
             .await
-            .unwrap_or_else(|_| Err(backend.timeout_error(timeout)))
             .map_err(JobFailure::from)
             .inspect_err(|_| proofs.activation_failed(&boundary_key))?;
         let outcome = match handover {

@@ -15,7 +15,7 @@ use std::{
 
 use fencedlock_core::api::Problem;
 use fencedlock_rules::SetupFault;
-use fencedlock_store::StoreError;
+use fencedlock_store::{Backend, StoreError};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
@@ -131,6 +131,15 @@ impl From<StoreError> for JobFailure {
         };
         Self { store, fault: error.fault(), ..error.to_string().into() }
     }
+}
+
+/// Limits a call of a backend. The backend chooses the timeout's error, because it may know that its store is down.
+pub(crate) async fn with_backend_timeout<T, E: From<StoreError>>(
+    backend: &dyn Backend,
+    timeout: Duration,
+    call: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    tokio::time::timeout(timeout, call).await.unwrap_or_else(|_| Err(backend.timeout_error(timeout).into()))
 }
 
 /// Runs a backend's operation as a job with a timeout.

@@ -15,7 +15,11 @@ use tokio::{sync::Semaphore, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::observed_writes;
-use crate::state::{background::JobFailure, cleanups::Gate, interner::Interner};
+use crate::state::{
+    background::{JobFailure, with_backend_timeout},
+    cleanups::Gate,
+    interner::Interner,
+};
 
 /// The maximum number of concurrent examinations. It is high because those that wait for an unresponsive
 /// database count too.
@@ -104,8 +108,7 @@ impl Runner {
             return Ok(None);
         }
         let started = Instant::now();
-        let result = tokio::time::timeout(timeout, report).await;
-        let mut report = match result.unwrap_or_else(|_| Err(backend.timeout_error(timeout).into())) {
+        let mut report = match with_backend_timeout(&*backend, timeout, report).await {
             Ok(report) => report,
             Err(error) => {
                 let voids_proof = matches!(error, ExamineError::VoidsProof(_));
