@@ -327,6 +327,7 @@ impl GuardTemplate {
             "@require_checks@" => {
                 (has_checked_claims, include_str!("../sql/fragments/require_checks.plpgsql"))
             }
+            "@count_refused_take@" => (true, include_str!("../sql/fragments/count_refused_take.plpgsql")),
             "@await_enforce@" => (true, AWAIT_ENFORCE),
             "@mark_checked@" => (has_checked_claims, "        mine := mine || '-checked';\n"),
             "@record_take@" => (self.layout.lists_no_tables(), RECORD_TAKE),

@@ -12,7 +12,7 @@ use fencedlock_store::{
 };
 use fencedlock_test_servers::{
     BackendExt, FindingsExt,
-    postgres::{Db, activate, claim, is_proven, sqlstate, text, until},
+    postgres::{Db, Server, activate, claim, is_proven, sqlstate, text, until},
 };
 use tokio_postgres::Client;
 
@@ -111,6 +111,30 @@ async fn the_highest_token_takes_the_fence_and_lower_ones_are_refused() {
         "a jump after a ZooKeeper leader change"
     );
     assert_eq!(examine_external(&boundary, 0).await.refused_takes, 0, "a successful take resets the count");
+}
+
+/// One late owner is normal. A higher count would report that the fence refuses every owner.
+#[tokio::test]
+async fn a_crash_does_not_raise_the_count_of_refused_takes() {
+    let server = Server::start("refused-takes", &[]);
+    for (has_defect, expected) in [(false, 1), (true, 33)] {
+        let db = Db::on(&server).await;
+        let mut boundary = db.boundary(GuardMode::Enforce);
+        if has_defect {
+            boundary = boundary.with_defect(
+                "setval(@refused_takes_oid@, coalesce(pg_sequence_last_value(@refused_takes_oid@), 0) + 1)",
+                "nextval(@refused_takes_oid@)",
+            );
+        }
+        examine_external(&boundary, 0).await;
+        let app = db.session(&db.writer).await;
+        assert_eq!(take(&app, 0, "42", "b").await, claim(42, "b"));
+        assert_eq!(take(&app, 0, "41", "a").await, "FL002");
+        // This commit also flushes the count to disk.
+        assert_eq!(write(&app, &claim(42, "b")).await, "ok");
+        server.command("crash");
+        assert_eq!(examine_external(&boundary, 0).await.refused_takes, expected);
+    }
 }
 
 /// After the lock service loses its counter, a user raises the floor. Workers with earlier tokens still
