@@ -34,10 +34,13 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from campaign.history import Event
-from campaign.schedule import CHECKED_LOCKS, CONDITIONAL_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
+from campaign.schedule import CHECKED_LOCKS, CONDITIONAL_LOCK, CONTROLLER_LOCK, KEYED_LOCK, ORDERED_LOCK, REPLICATED_LOCK
 
 PATIENCE = 60.0
 """For how many seconds after the last fault a rightful owner may be kept out."""
+
+CONTROLLER_PATIENCE = 80.0
+"""The same for a controller's leader. An operator may need 35 s to notice a dead connection, and only then starts the drain of 35 s."""
 
 WRITE_DEADLINE = 34.0
 """For how many seconds the API server may still store a write that it has admitted."""
@@ -318,6 +321,11 @@ def repeated_takes(events: list[Event]) -> list[Finding]:
     ]
 
 
+def patience(lock: str) -> float:
+    """For how many seconds after the last fault this lock's owner may be kept out."""
+    return CONTROLLER_PATIENCE if lock == CONTROLLER_LOCK else PATIENCE
+
+
 def kept_out(events: list[Event]) -> list[Finding]:
     """All faults had ended, and a lock's owner could not write within the stated time."""
     found = []
@@ -327,10 +335,11 @@ def kept_out(events: list[Event]) -> list[Finding]:
     for event in events:
         if event["what"] in ("calm", "step", "end"):
             found += [Finding("kept-out", lock, f"it was not enforced {PATIENCE:.0f} s after the last fault", [event]) for lock in event.get("waits", [])]
-            if calm and waits and event["at"] - calm["at"] >= PATIENCE:
-                found += [Finding("kept-out", lock, f"its owner could not write to {where} for {PATIENCE:.0f} s after the last fault", [calm, event]) for lock, where in sorted(waits)]
+            for lock, where in sorted(waits):
+                if calm and event["at"] - calm["at"] >= patience(lock):
+                    found.append(Finding("kept-out", lock, f"its owner could not write to {where} for {patience(lock):.0f} s after the last fault", [calm, event]))
             calm, waits = (event, set(everywhere)) if event["what"] == "calm" else (None, set())
-        elif event["what"] == "served" and calm and event["at"] - calm["at"] < PATIENCE:
+        elif event["what"] == "served" and calm and event["at"] - calm["at"] < patience(event["lock"]):
             waits.discard((event["lock"], event["boundary"]))
     return found
 

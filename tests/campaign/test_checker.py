@@ -209,6 +209,11 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.found(*calm, {"what": "step", "at": 30.0}), [], "another fault came")
         self.assertEqual(self.found({"what": "end", "waits": ["a"]}), ["kept-out"])
 
+    def test_a_controller_may_wait_for_a_dead_connection_and_a_drain(self) -> None:
+        calm = [accepted() | {"lock": "d"}, {"what": "calm", "at": 10.0}]
+        self.assertEqual(self.found(*calm, of("served", lock="d", at=81.0), {"what": "end", "at": 95.0}), [])
+        self.assertEqual(self.found(*calm, of("served", lock="d", at=91.0), {"what": "end", "at": 95.0}), ["kept-out"])
+
     def test_a_lost_write_is_found(self) -> None:
         answered = of("acknowledged", epoch=1, holder="x", first=1, last=5)
         self.assertEqual(self.found(*TWO, answered, accepted([1, 5, 1, "x"])), [])

@@ -21,6 +21,7 @@ from typing import Any
 
 from campaign import conditional, ledger, ordered, web
 from campaign.checked import CheckedLock
+from campaign.checker import PATIENCE, patience
 from campaign.controller import Controller
 from campaign.credentials import Credentials
 from campaign.database import Database, url
@@ -54,8 +55,6 @@ from campaign.way import Way
 from campaign.writers import BOUNDARIES, Failed, Servers, Stale, connect, tables
 
 ROOT = Path(__file__).resolve().parents[2]
-PATIENCE = 60.0
-"""For how many seconds after the last fault a rightful owner may be kept out."""
 
 MEASUREMENT_INTERVAL = 0.5
 """The seconds between two measurements of an operator's memory and connections."""
@@ -505,7 +504,7 @@ class World:
             return not waits
 
         with suppress(Timeout):
-            until("owners to write", served, PATIENCE)
+            until("owners to write", served, max(map(patience, self.boundaries), default=PATIENCE))
         self.faults.try_former_pods()
         self.controller.stop_lost()
         for keyed in self.keyed_locks.values():
