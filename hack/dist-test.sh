@@ -55,7 +55,15 @@ cp "$work/release/fencedlock-$version-image-$architecture.tar" "$format_1/image.
 start_cluster
 values=(--namespace fencedlock --create-namespace --set image.repository=localhost/fencedlock --set image.pullPolicy=Never --set guard.named=true
   --wait --timeout 180s)
-helm install fencedlock "$format_1/chart" "${values[@]}" --set image.tag=format-1 > /dev/null
+# usage: install_older_release DIRECTORY IMAGE_TAG
+install_older_release() {
+  local bindings
+  # These releases report kubeadm's bindings as bypasses, so they would prove no boundary. The fresh installs keep the bindings.
+  mapfile -t bindings < <(kubectl get clusterrolebindings -o name | grep /kubeadm:)
+  kubectl delete "${bindings[@]}" > /dev/null
+  helm install fencedlock "$1/chart" "${values[@]}" --set "image.tag=$2" > /dev/null
+}
+install_older_release "$format_1" format-1
 
 # A lock whose owner writes a ConfigMap, in a namespace of its own.
 cat > "$work/lock.yaml" << 'L'
@@ -221,7 +229,7 @@ published=("oci://$REGISTRY/charts/fencedlock" --version "$version" --plain-http
 
 step "helm upgrade from 5c6c9cb to the published chart, with a running worker"
 cluster_with_registry upgrade
-helm install fencedlock "$released/chart" "${values[@]}" --set image.tag=5c6c9cb > /dev/null
+install_older_release "$released" 5c6c9cb
 declare_lock > /dev/null
 owns "$released/fencedlock" worker-a 1
 helm upgrade fencedlock "${published[@]}" > /dev/null
