@@ -128,6 +128,7 @@ T
 containerd -c "$WORK/etc/containerd.toml" > "$WORK/logs/containerd.log" 2>&1 &
 until ctr -a /run/containerd/containerd.sock version > /dev/null 2>&1; do sleep 0.2; done
 for image in "$IMAGES"/*.tar; do ctr -a /run/containerd/containerd.sock -n k8s.io images import "$image"; done
+# The garbage collector counts a container that has not started yet as dead. With its default of one, it can remove the predecessor, whose log tests read.
 kubelet --config "$WORK/etc/kubelet.yaml" --kubeconfig "$WORK/cp/kubelet.kubeconfig" --root-dir /var/lib/kubelet --cert-dir /var/lib/kubelet/pki \
-  --hostname-override node1 --node-ip 10.99.0.1 --v=2 > "$WORK/logs/kubelet.log" 2>&1 &
+  --hostname-override node1 --node-ip 10.99.0.1 --maximum-dead-containers-per-container=2 --v=2 > "$WORK/logs/kubelet.log" 2>&1 &
 wait $!
