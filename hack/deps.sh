@@ -10,6 +10,8 @@ set -euo pipefail
 list_only=''
 if [ "${1:-}" = --list ]; then list_only=yes && shift; fi
 targets=("$@")
+# This target also runs the tests of the worker libraries.
+[[ " $* " != *' test-mysql-all '* ]] || targets+=(test-clients)
 
 is_root() { [ "$(id -u)" = 0 ]; }
 has_postgres() { system_postgres && has psql pgbench; }

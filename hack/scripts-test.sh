@@ -61,6 +61,7 @@ check "another version passes" 0 '^$' "$python hack/version.py check 1.2.4"
 new_machine
 stand_in bin/apt-get 'echo "$*" >> apt.log; cp bin/cc bin/redis-server; cp bin/cc bin/redis-cli; cp bin/cc bin/setpriv; cp bin/cc bin/openssl'
 check "the fast tests need only Rust" 0 '^$' 'hack/deps.sh test-fast'
+check "the tests on MySQL also need the worker libraries' packages" 0 'libmariadb-dev' 'hack/deps.sh --list test-mysql-all'
 check "a user gets one command" 1 'sudo apt-get install [-a-z0-9 ]*redis-server [-a-z0-9 ]*chromium .*Go is missing' hack/deps.sh
 check "nothing is installed without root" 1 '^$' 'test -e apt.log'
 stand_in bin/id 'echo 0'
