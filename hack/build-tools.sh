@@ -59,7 +59,7 @@ require_go() {
 }
 
 # key MODULE FILE...: the directory name under which the module's binaries are kept.
-key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain") | sha256sum)"; }
+key() { printf '%s-%.16s' "$1" "$( (cat "${@:2}" && echo "$toolchain${EXTRA_GOFLAGS:-}") | sha256sum)"; }
 controlplane=$(key controlplane "$hack"/controlplane/go.{mod,sum})
 helm=$(key helm "$hack"/helm/go.{mod,sum})
 node=$(key node "$hack"/node/go.{mod,sum})

@@ -59,7 +59,8 @@ conda_prefix() (
 )
 
 # Runs go without its download messages, and with the same settings everywhere, so that all builds share compiled packages.
-go_settings=(CGO_ENABLED=0 GOWORK=off 'GOFLAGS=-buildvcs=false -trimpath')
+# .ci/run sets EXTRA_GOFLAGS. tests/clients/languages/go.py has the same settings.
+go_settings=(CGO_ENABLED=0 GOWORK=off "GOFLAGS=-buildvcs=false -trimpath ${EXTRA_GOFLAGS:-}")
 hide_go_downloads() { sed '/^go: downloading /d' >&2; }
 quiet_go() { { env "${go_settings[@]}" go "$@" 2>&1 >&7 | hide_go_downloads; } 7>&1; }
 

@@ -7,7 +7,7 @@ from libraries import RELEASE, WORKERS, Language, Libraries, packaged
 from servers import run
 
 MODULE = "fencedlock.dev/clients/go"
-SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-buildvcs=false -trimpath"}
+SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": f"-buildvcs=false -trimpath {os.environ.get('EXTRA_GOFLAGS', '')}"}
 PQ = () if RELEASE else ("sql-pq",)
 
 
