@@ -22,17 +22,18 @@ help: ## list the commands
 GROUP_code := test-fast test-scripts test-alerts test-gitops lint test-api
 GROUP_databases := test-postgres test-mysql test-redis test-clients test-differential
 GROUP_cluster := test-helm test-cluster
-GROUP_system := test-controllers test-demo test-campaign test-benches e2e
+GROUP_system := test-controllers test-demo test-campaign e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api
 # In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a. Fault injection has deadlines, and runs alone.
+# The controllers of e2e lose their Leases on a busy machine, so only suites that mostly wait run beside it.
 RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-redis,test-helm \
-  test-mysql,test-benches+test-clients test-cluster test-campaign e2e+test-demo,test-controllers,test-differential
+  test-mysql,test-differential+test-clients test-cluster test-campaign e2e+test-demo,test-controllers
 ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER))))),$(sort $(SUITES)))
   $(error RUN_ORDER must name exactly the suites of the groups)
 endif
-SLOW_SUITES := site test-features test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
+SLOW_SUITES := site test-features test-benches test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
 # Cargo selects the dependencies' features anew for each command. So that nothing is compiled twice, every debug build here and in hack/
 # names the workspace, and a test or an example.
 BUILD := $(CARGO) build --locked --workspace --bins --example controller
@@ -191,7 +192,7 @@ test-helm: ## test the rendered chart, and the audit of charts and kustomization
 test-cluster: ## test on a real control plane
 	@hack/deps.sh $@
 	@hack/build-tools.sh > /dev/null
-	@hack/build-clients.sh python java go lock-services python-library java-library drivers redis
+	@hack/build-clients.sh python go python-library $(if $(SKIP_LONG_TESTS),,java lock-services java-library drivers redis)
 	GOMAXPROCS=1 $(call SERVER_TESTS,cluster,$(CLUSTER_TEST_THREADS))
 
 .PHONY: test-controllers
