@@ -93,7 +93,7 @@ test-gitops: ## test the health checks for Argo CD and Flux
 .PHONY: test-postgres
 test-postgres: ## test on real PostgreSQL servers
 	@hack/deps.sh $@
-	@hack/build-clients.sh python migrations
+	@hack/build-clients.sh python $(if $(SKIP_LONG_TESTS),,migrations)
 	@hack/postgres/binaries.sh newest > /dev/null
 	$(BUILD)
 	$(call SERVER_TESTS,postgres,6)
