@@ -18,22 +18,23 @@ help: ## list the commands
 	@printf '\nOther commands:\n'
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | grep -v $(EVERYDAY:%=-e ^%:) | sort -t : -k 1,1 | $(PRINT_HELP)
 
-# `make test` runs these four groups. Hosted CI can run each on a machine of its own: `.ci/run GROUP`.
+# Hosted CI runs each of these four groups on a machine of its own: `.ci/run GROUP`. `make test` runs them on one, except for LONG_SUITES.
 GROUP_code := test-fast test-scripts test-alerts test-gitops lint test-api
 GROUP_databases := test-postgres test-mysql test-redis test-clients test-differential
 GROUP_cluster := test-helm test-cluster
-GROUP_system := test-controllers test-demo test-campaign e2e
+GROUP_system := test-controllers test-demo test-campaign test-benches e2e
 SUITES := $(GROUP_code) $(GROUP_databases) $(GROUP_cluster) $(GROUP_system)
 # These only compute, so they use the CPU time that the others spend waiting.
 BACKGROUND_SUITES := lint test-api
 # In `a+b,c`, the suites b and c use one core or mostly wait, so they run beside a. Fault injection has deadlines, and runs alone.
-# The controllers of e2e lose their Leases on a busy machine, so only suites that mostly wait run beside it.
 RUN_ORDER := $(addprefix --background=,$(BACKGROUND_SUITES)) test-fast test-postgres+test-scripts,test-alerts,test-gitops,test-redis,test-helm \
-  test-mysql,test-differential+test-clients test-cluster test-campaign e2e+test-demo,test-controllers
-ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER))))),$(sort $(SUITES)))
-  $(error RUN_ORDER must name exactly the suites of the groups)
+  test-mysql,test-differential,test-demo+test-clients test-cluster test-campaign
+# The controllers of e2e lose their Leases on a busy machine, so only a suite that mostly waits may run beside it.
+LONG_SUITES := test-benches e2e+test-controllers
+ifneq ($(sort $(subst +, ,$(subst $(COMMA), ,$(patsubst --background=%,%,$(RUN_ORDER) $(LONG_SUITES))))),$(sort $(SUITES)))
+  $(error RUN_ORDER and LONG_SUITES must name exactly the suites of the groups)
 endif
-SLOW_SUITES := site test-features test-benches test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
+SLOW_SUITES := site test-features test-compat test-oldest test-postgres-all test-postgres-tools test-mysql-all test-redis-all test-clients-all test-clients-released test-differential-all test-differential-detection test-campaign-all test-campaign-upgrade test-campaign-detection test-install test-publish test-dist e2e-release
 # Cargo selects the dependencies' features anew for each command. So that nothing is compiled twice, every debug build here and in hack/
 # names the workspace, and a test or an example.
 BUILD := $(CARGO) build --locked --workspace --bins --example controller
@@ -46,7 +47,7 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 test test-group: export SKIP_LONG_TESTS ?= 1
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
-BUILD_PEER := cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w" -o ../../.cache/bench/peer .
+BUILD_PEER := cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath $(EXTRA_GOFLAGS) -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 test-all bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 
@@ -60,11 +61,11 @@ demo: ## audit the examples, then fence stalled workers on a real control plane;
 	@hack/demo/stories.sh
 
 .PHONY: test
-test: ## run every suite that CI runs, and print a table of results
-	@E2E_IMAGE=debug hack/run-suites.sh $(RUN_ORDER)
+test: ## run the test suites, except the long ones, and print a table of results
+	@E2E_IMAGE=debug hack/run-suites.sh $(RUN_ORDER) $(if $(SKIP_LONG_TESTS),,$(LONG_SUITES))
 
 .PHONY: test-group
-test-group: ## run one group of those suites: GROUP=code, databases, cluster or system
+test-group: ## run one group of suites, including its long ones: GROUP=code, databases, cluster or system
 	@E2E_IMAGE=debug hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be code, databases, cluster or system))
 
 .PHONY: check
@@ -145,7 +146,7 @@ test-clients: ## test the worker libraries, their examples and the recipes on re
 	@hack/deps.sh $@
 	$(BUILD)
 	hack/clients-test.sh
-	CLIENTS_RELEASE=$(lastword $(RELEASES)) hack/clients-test.sh -m core
+	$(if $(SKIP_LONG_TESTS),,CLIENTS_RELEASE=$(lastword $(RELEASES)) hack/clients-test.sh -m core)
 
 .PHONY: test-clients-all
 test-clients-all: ## run every scenario with every integration of the worker libraries, and with other framework versions
@@ -228,7 +229,7 @@ test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
 
 .PHONY: test-all
 test-all: ## run every suite, including those that CI leaves out; takes hours, and resumes after a failure or an interruption
-	@E2E_IMAGE=debug hack/run-suites.sh --resume $(RUN_ORDER) $(SLOW_SUITES)
+	@E2E_IMAGE=debug hack/run-suites.sh --resume $(RUN_ORDER) $(LONG_SUITES) $(SLOW_SUITES)
 
 .PHONY: e2e
 e2e: ## test the image and the chart with real pods; needs root, or a disposable cluster in E2E_CONTEXT

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make check`: formatting, clippy, the unit tests, and the server tests of one part. Ends by saying what it left out.
 #
-# usage: hack/check.sh PART SUITE…      the suites are those of `make test`
+# usage: hack/check.sh PART SUITE…      the suites are those of the Makefile's groups
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=hack/lib.sh

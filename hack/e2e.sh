@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The product as its users install it: the image in pods of a real node, by the chart. `make test` runs it last.
+# The product as its users install it: the image in pods of a real node, by the chart.
 # E2E_CONTEXT names a disposable cluster to use (node/README.md).
 # E2E_IMAGE=debug packs the debug binary, which saves the static build. E2E_IMAGE=release packs the optimised one of `make dist`.
 set -euo pipefail

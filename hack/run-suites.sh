@@ -112,7 +112,7 @@ for suite in "${suites[@]}"; do
   table+=$(printf '\n%-24s %-14s %s' "$suite" "$result" "$details")
 done
 if [[ " ${suites[*]} " == *' test-cluster '* && -e $logs/test-cluster.log ]]; then report_older_kubernetes; fi
-[ -z "${SKIP_LONG_TESTS:-}" ] || printf '\nThe tests in tests/long-tests.txt did not run. To include them: make test SKIP_LONG_TESTS=\n'
+[ -z "${SKIP_LONG_TESTS:-}" ] || printf '\nThe long tests did not run (docs/development/testing.md). To include them: make test SKIP_LONG_TESTS=\n'
 
 printf '\n%s\n\nsuites: %d passed, %d failed, %d skipped, in %d min\n' "$table" "$passed" "$failed" "$not_run" $((SECONDS / 60))
 if [ "$not_run" != 0 ] && [ -n "${CI:-}" ]; then

@@ -57,7 +57,7 @@ jobs:
       - run: sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
       # The suites prefer a Helm on the PATH, and the runner's is version 3. Without it they install version 4.
       - run: type -aP helm | xargs --no-run-if-empty sudo rm --force
-      - run: sudo env "PATH=$PATH" hack/deps.sh test-controllers test-demo test-campaign e2e
+      - run: sudo env "PATH=$PATH" hack/deps.sh test-controllers test-demo test-campaign test-benches e2e
       - run: kind create cluster --name e2e
       - run: .ci/run system
         env:

@@ -50,7 +50,7 @@ fail() {
   kubectl get writeboundaries -A -o 'jsonpath={range .items[*]}{.metadata.name}: {.status.conditions[?(@.status!="True")].message}{"\n"}{end}' >&2 || true
   # A controller that ended says why.
   for pod in $(kubectl get pods -n shop -o name); do kubectl logs -n shop "$pod" --previous --tail=5 --prefix >&2 || true; done
-  # This comes last, because the summary of `make test` shows only the end of the log.
+  # This comes last, because the summary of run-suites.sh shows only the end of the log.
   echo "$session: $1" >&2
   exit 1
 }

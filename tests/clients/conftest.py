@@ -15,7 +15,7 @@ from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_M
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "core: like `everywhere`, and `make test` also runs it with the released libraries")
+    config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients` also runs it with the released libraries")
     config.addinivalue_line("markers", "everywhere: `make test` runs it with each single variation of README.md")
     config.addinivalue_line("markers", "unreleased: it runs only with the current libraries")
     config.addinivalue_line("markers", "released: it runs only with released libraries")
