@@ -225,6 +225,7 @@ test-install: ## from outside the checkout, run `cargo install --git` and build 
 
 .PHONY: test-oldest
 test-oldest: ## test on the oldest supported Kubernetes, and with Helm 3
+	@hack/deps.sh $@
 	@hack/test-oldest.sh
 
 .PHONY: test-all
