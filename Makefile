@@ -44,7 +44,7 @@ TEST := $(CARGO) test --locked --workspace
 SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP=1'" --test $(1) -- \
   -Zunstable-options --report-time --test-threads=$(2) $(TESTS) \
   $(if $(SKIP_LONG_TESTS),$(shell awk '$$1 == "$(1)" { print "--skip", $$2 }' tests/long-tests.txt))
-test test-group: export SKIP_LONG_TESTS ?= 1
+test: export SKIP_LONG_TESTS ?= 1
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
 BUILD_PEER := cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath $(EXTRA_GOFLAGS) -ldflags "-s -w" -o ../../.cache/bench/peer .
@@ -65,7 +65,7 @@ test: ## run the test suites, except the long ones, and print a table of results
 	@E2E_IMAGE=debug hack/run-suites.sh $(RUN_ORDER) $(if $(SKIP_LONG_TESTS),,$(LONG_SUITES))
 
 .PHONY: test-group
-test-group: ## run one group of suites, including its long ones: GROUP=code, databases, cluster or system
+test-group: ## run one group of suites, including the long tests: GROUP=code, databases, cluster or system
 	@E2E_IMAGE=debug hack/run-suites.sh $(or $(GROUP_$(GROUP)),$(error GROUP must be code, databases, cluster or system))
 
 .PHONY: check
