@@ -47,7 +47,7 @@ SERVER_TESTS = $(TEST) --config "target.'cfg(all())'.runner='env RUSTC_BOOTSTRAP
 test: export SKIP_LONG_TESTS ?= 1
 # Runs a benchmark with the static binary that the image ships.
 BENCH := program=$$(hack/program.sh) && FENCEDLOCK_BENCH_PROGRAM=$$program $(CARGO) bench --locked --bench
-BUILD_PEER := cd benches/peer && CGO_ENABLED=0 go build -buildvcs=false -trimpath $(EXTRA_GOFLAGS) -ldflags "-s -w" -o ../../.cache/bench/peer .
+BUILD_PEER := set -o pipefail && . hack/lib.sh && cd benches/peer && quiet_go build -ldflags "-s -w" -o ../../.cache/bench/peer .
 # These need the newest Kubernetes, even if it has to be compiled. hack/build-tools.sh has the rule for the other targets.
 test-all bench bench-objects bench-controllers: export MIN_KUBERNETES ?= newest
 
