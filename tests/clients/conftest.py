@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 import servers
-from libraries import ALL, RELEASE, Libraries
+from libraries import ALL, IS_BEFORE_92B3672, RELEASE, Libraries
 from servers import boundary
 from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, WORKER_OF, MySqlRun, Run, Session, integrations
 
@@ -17,8 +17,8 @@ from session import IMPATIENT, LANGUAGES, LEADER, MAIN, MYSQL_LANGUAGES, MYSQL_M
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "core: like `everywhere`, and `make test-clients` also runs it with the released libraries")
     config.addinivalue_line("markers", "everywhere: `make test` runs it with each single variation of README.md")
-    config.addinivalue_line("markers", "unreleased: it runs only with the current libraries")
-    config.addinivalue_line("markers", "released: it runs only with released libraries")
+    config.addinivalue_line("markers", "since_92b3672: the libraries of earlier releases lack the feature")
+    config.addinivalue_line("markers", "before_92b3672: it runs only with the libraries of earlier releases")
     config.addinivalue_line("markers", "triggers: it does not run on a guard without triggers")
     config.addinivalue_line("markers", "since_812825b: the libraries of earlier releases lack the feature")
     config.addinivalue_line("markers", "slow: it runs only with CLIENTS_ALL")
@@ -33,12 +33,14 @@ def is_selected(item: pytest.Item) -> bool:
     """The rule of README.md. A value that a test names itself is no variation."""
     marks = {mark.name for mark in item.iter_markers()}
     access, route, is_checked = parameter(item, "access"), parameter(item, "route"), parameter(item, "guard") == "checked"
-    if (is_checked and "triggers" in marks) or (route == "pgbouncer" and access in MYSQL_LANGUAGES) or ("released" in marks and not RELEASE):
+    if (is_checked and "triggers" in marks) or (route == "pgbouncer" and access in MYSQL_LANGUAGES):
+        return False
+    if ("since_92b3672" if IS_BEFORE_92B3672 else "before_92b3672") in marks:
         return False
     if RELEASE == "5c6c9cb" and ("since_812825b" in marks or access not in (None, *integrations("in_5c6c9cb"))):
         return False
-    if RELEASE:
-        return not marks & {"unreleased", "slow"}
+    if IS_BEFORE_92B3672:
+        return "slow" not in marks
     if ALL or "slow" in marks:
         return ALL
     named = {name for mark in item.iter_markers("parametrize") for name in ("access", "route", "guard") if name in mark.args[0]}

@@ -17,6 +17,7 @@ from servers import CLIENTS, ROOT, process, run
 
 # The commit of a release, if its libraries and workers are to run against the current guards.
 RELEASE = os.environ.get("CLIENTS_RELEASE")
+IS_BEFORE_92B3672 = RELEASE in ("5c6c9cb", "812825b")
 # Whether every integration runs every scenario.
 ALL = bool(os.environ.get("CLIENTS_ALL"))
 SOURCES = (Path(run(ROOT / "hack/released-files.sh", RELEASE).strip()) if RELEASE else ROOT) / "clients"

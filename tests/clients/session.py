@@ -37,7 +37,7 @@ WORKER_OF = LANGUAGES | MYSQL_LANGUAGES | EMBEDDED_LANGUAGES
 # The values of `access` for a test that runs on both servers.
 EVERY_SERVER = [*LANGUAGES, *(pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES)]
 # The values of `guard` for a test that runs with and without triggers.
-EVERY_GUARD = ["triggers", pytest.param("checked", marks=pytest.mark.unreleased)]
+EVERY_GUARD = ["triggers", pytest.param("checked", marks=pytest.mark.since_92b3672)]
 
 
 def message(name: str, **values: str) -> str:

@@ -16,7 +16,7 @@ from session import EVERY_SERVER, MYSQL_LANGUAGES, PROTOCOL, REPORT, MySqlRun, R
 from test_protocol import encode
 from test_scenarios import Connect, hold
 
-pytestmark = pytest.mark.unreleased
+pytestmark = pytest.mark.since_92b3672
 ON_MYSQL = [pytest.param(access, marks=pytest.mark.on_mysql) for access in MYSQL_LANGUAGES]
 
 

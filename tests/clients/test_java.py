@@ -10,7 +10,7 @@ import pytest
 from libraries import Libraries
 from session import EVERY_GUARD, WORKER_OF, MySqlRun, Run, Session
 
-pytestmark = pytest.mark.unreleased
+pytestmark = pytest.mark.since_92b3672
 # It needs a process that has not logged the warning yet.
 WARNING = "LockCases.inANewProcessTheWarningWaitsForTheFlush"
 

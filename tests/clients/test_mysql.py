@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 import pymysql
 import pytest
 import test_scenarios as shared
-from libraries import RELEASE, Libraries
+from libraries import IS_BEFORE_92B3672, RELEASE, Libraries
 from servers import MySql, eventually
 from session import EVERY_GUARD, LEADER, MYSQL_LANGUAGES, MYSQL_MAIN, ORDERED, REPORT, MySqlRun, Session
 from test_scenarios import Connect, hold
@@ -237,7 +237,7 @@ def test_read_committed_allows_a_read_before_the_hold(worker: Session, run: MySq
     assert read_counter(worker, run) == 2
 
 
-@pytest.mark.skipif(bool(RELEASE), reason="the released libraries mark no claim as fresh")
+@pytest.mark.skipif(IS_BEFORE_92B3672, reason="those libraries mark no claim as fresh")
 @pytest.mark.parametrize("order", [("hold", "begin"), ("begin", "hold")], ids=" then ".join)
 def test_a_write_starts_no_snapshot(connect: Connect, run: MySqlRun, mysql: MySql, order: tuple[str, str]) -> None:
     worker = connect()

@@ -168,7 +168,7 @@ def test_a_former_owner_writes_if_the_check_misses_the_guard(open_off: Open, run
     assert count(current, run) == 1
 
 
-@pytest.mark.unreleased
+@pytest.mark.since_92b3672
 @pytest.mark.parametrize(("guard", "route"), [("checked", "direct")])
 def test_a_guard_without_triggers_fails_the_hold(connect: Open, run: Run, access: str, off_worker: Callable[[str], int]) -> None:
     worker = connect(port=off_worker(WORKER_OF[access]))

@@ -13,7 +13,7 @@ from languages.python import drivers
 from libraries import Libraries
 from servers import Postgres
 
-pytestmark = pytest.mark.unreleased
+pytestmark = pytest.mark.since_92b3672
 
 
 def run_program(program: str, libraries: Libraries, **settings: object) -> None:

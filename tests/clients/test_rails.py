@@ -13,7 +13,7 @@ from servers import ROOT, TIMEOUT, MySql, Postgres, run
 
 RailsTest = Callable[..., None]
 FILES = {"triggers": "fenced check", "checked": "fenced check checked"}
-pytestmark = pytest.mark.unreleased
+pytestmark = pytest.mark.since_92b3672
 
 
 def mysql_url(mysql: MySql, user: str = "shop") -> str:

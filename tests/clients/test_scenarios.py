@@ -474,7 +474,7 @@ def test_an_ordered_token_fences_its_predecessor(connect: Connect, run: Run) -> 
 
 
 @pytest.mark.core
-@pytest.mark.released
+@pytest.mark.before_92b3672
 @direct
 @pytest.mark.parametrize("guard", ["checked"])
 def test_a_released_library_gets_no_key_that_it_would_not_check(worker: Session, run: Run) -> None:

@@ -11,7 +11,7 @@ from libraries import Libraries
 from servers import Postgres
 from session import LANGUAGES, REPORT, Run, Session
 
-pytestmark = [pytest.mark.unreleased, pytest.mark.parametrize("access", [access for access in LANGUAGES if access.startswith("boot")])]
+pytestmark = [pytest.mark.since_92b3672, pytest.mark.parametrize("access", [access for access in LANGUAGES if access.startswith("boot")])]
 each_lock = pytest.mark.parametrize("lock", ["shedlock", "redis", "registry"])
 STARTER = "dev.fencedlock.spring.FencedLockAutoConfiguration"
 

@@ -63,7 +63,8 @@ impl RestoredCluster {
     /// Installs the stored release as a chart that contains only its manifest and values.
     fn install(&self, stored: &StoredVersion) {
         let chart = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!(
-            "chart-{}-{}",
+            "chart-{}-{}-{}",
+            stored.version,
             self.lab.namespace,
             std::process::id()
         ));
@@ -85,6 +86,21 @@ impl RestoredCluster {
 
     fn with_new_uids(&self, text: &str) -> String {
         self.uids.iter().fold(text.to_owned(), |text, (old, new)| text.replace(old, new))
+    }
+
+    /// Makes the stored boundaries remember this PostgreSQL server. Otherwise the operator would see a
+    /// restore instead of an upgrade.
+    async fn adopt_postgres(&mut self, server: &pg::Server, declared: &[Value]) {
+        let admin = pg::connect(&server.url("postgres", "postgres")).await;
+        let query = "select 'system ' || system_identifier from pg_control_system()";
+        let system = pg::text(&admin, query).await;
+
+        for item in declared {
+            let remembered = item["status"]["replication"]["server"].as_str();
+            if let Some((stored, _)) = remembered.and_then(|server| server.split_once(", timeline")) {
+                self.uids.push((stored.to_owned(), system.clone()));
+            }
+        }
     }
 
     fn uid(&self, namespace: &str, kind: &str, name: &str) -> String {
@@ -418,6 +434,7 @@ async fn upgrade(releases: Vec<StoredVersion>) {
         lab.create_namespace(&namespace).await;
         plane.kubectl(&["label", "namespace", &namespace, "fencedlock.dev/named=true"], "");
         let mut cluster = RestoredCluster { lab, uids: Vec::new(), leases: BTreeMap::new() };
+        cluster.adopt_postgres(pg::Server::shared(), &stored.items("locks.yaml")).await;
         cluster.restore(&stored, stored.items("objects.yaml"), &stored.items("locks.yaml")).await;
         let db = stored_database::load(&stored, &cluster.uids).await;
         let lab = &cluster.lab;

@@ -17,7 +17,7 @@
     <dependency>
       <groupId>dev.fencedlock</groupId>
       <artifactId>fencedlock</artifactId>
-      <version>0.1.1</version>
+      <version>0.1.2</version>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>

@@ -3,12 +3,12 @@ import os
 import shutil
 from pathlib import Path
 
-from libraries import RELEASE, WORKERS, Language, Libraries, packaged
+from libraries import IS_BEFORE_92B3672, WORKERS, Language, Libraries, packaged
 from servers import run
 
 MODULE = "fencedlock.dev/clients/go"
 SETTINGS = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": f"-buildvcs=false -trimpath {os.environ.get('EXTRA_GOFLAGS', '')}"}
-PQ = () if RELEASE else ("sql-pq",)
+PQ = () if IS_BEFORE_92B3672 else ("sql-pq",)
 
 
 def require_library(module: Path, env: dict[str, str]) -> None:

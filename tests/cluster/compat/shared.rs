@@ -1,5 +1,5 @@
-//! Upgrades the stored demos with keys on shared tables in PostgreSQL and MariaDB, and a fenced
-//! ServiceAccount. See tests/compat/812825b/demo/README.md.
+//! Upgrades the stored demos with keys on shared tables in PostgreSQL and MariaDB, checked
+//! transactions, and a fenced ServiceAccount. See tests/compat/92b3672/demo/README.md.
 
 use std::{collections::BTreeMap, fs};
 
@@ -37,7 +37,7 @@ fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
 }
 
-async fn restore_cluster(stored: &StoredVersion) -> RestoredCluster {
+async fn restore_cluster(stored: &StoredVersion, postgres: &pg::Server) -> RestoredCluster {
     let plane = ControlPlane::start(&format!("compat-shared-{}", stored.version)).for_this_test();
     let lab = Lab { plane, namespace: "default".into(), admin: admin(plane).await };
     for command in [
@@ -59,9 +59,14 @@ async fn restore_cluster(stored: &StoredVersion) -> RestoredCluster {
         cluster.create_pod("default", "manager", pod);
         cluster.uids.push((uid.as_str().unwrap().to_owned(), cluster.uid("default", "pod", pod)));
     }
+    cluster.adopt_postgres(postgres, &declared).await;
     cluster.restore(stored, objects, &declared).await;
     restore_fence(stored, &cluster);
     cluster
+}
+
+fn has_checked_transactions(stored: &StoredVersion) -> bool {
+    !["5c6c9cb", "812825b"].contains(&stored.version.as_str())
 }
 
 fn is_declaration(item: &Value) -> bool {
@@ -103,8 +108,7 @@ fn restore_fence(stored: &StoredVersion, cluster: &RestoredCluster) {
 }
 
 /// Both databases restart the key's retention, so that the fixture never expires.
-fn restore_postgres(stored: &StoredVersion, cluster: &RestoredCluster) -> pg::Server {
-    let server = pg::Server::start(&format!("compat-shared-{}", stored.version), &[]);
+fn restore_postgres(stored: &StoredVersion, cluster: &RestoredCluster, server: &pg::Server) {
     let roles = ["job", "web", "fencedlock"]
         .map(|role| format!("create role {role} login password '{role}';"))
         .concat();
@@ -118,12 +122,15 @@ fn restore_postgres(stored: &StoredVersion, cluster: &RestoredCluster) -> pg::Se
          update fencedlock.orders_7f474ac7_keys set taken_at = now();",
         cluster.with_new_uids(&stored.text("demo/postgres.sql"))
     );
-    psql(&server, &script);
-    server
+    psql(server, &script);
+    if has_checked_transactions(stored) {
+        psql(server, "\\connect shop\nupdate fencedlock.bills_67828bc6_keys set taken_at = now()");
+    }
 }
 
 fn restore_mariadb(stored: &StoredVersion, cluster: &RestoredCluster) -> mysql::Server {
-    let server = mysql::Server::start(&[]);
+    // The stored boundaries remember this ID.
+    let server = mysql::Server::start(&["--server-id=1"]);
     // The dump has binary values, so each byte is treated as one character.
     let dump = fs::read(stored.dir.join("demo/mariadb.sql")).unwrap();
     let dump = cluster.with_new_uids(&dump.into_iter().map(char::from).collect::<String>());
@@ -160,8 +167,9 @@ fn keep_writing(pod: &Requester, is_admitted: bool) -> RepeatedWrite {
 
 impl Demo {
     async fn restore(stored: &StoredVersion) -> Self {
-        let cluster = restore_cluster(stored).await;
-        let postgres = restore_postgres(stored, &cluster);
+        let postgres = pg::Server::start(&format!("compat-shared-{}", stored.version), &[]);
+        let cluster = restore_cluster(stored, &postgres).await;
+        restore_postgres(stored, &cluster, &postgres);
         let mariadb = restore_mariadb(stored, &cluster);
         for (secret, url) in
             [("db", postgres.url("fencedlock", "shop")), ("mysql", mariadb.url("fencedlock"))]
@@ -196,6 +204,42 @@ impl Demo {
         assert_eq!(self.write_stock(&self.claims["my_new"]).await, OK, "{when}");
     }
 
+    /// Begins a checked transaction in PostgreSQL and one in MariaDB, and returns their results.
+    async fn enter(&self, bills_claim: &str, picks_claim: &str) -> (String, u16) {
+        let web = pg::connect(&self.postgres.url("web", "shop")).await;
+        let bills = sqlstate(&web, &format!("begin; select fencedlock.enter('{bills_claim}'); commit")).await;
+
+        let mut web = self.mariadb.session("web").await;
+        assert_eq!(web.code("begin").await, OK);
+        let picks = web.code(&format!("call fencedlock.enter('{picks_claim}')")).await;
+        assert_eq!(web.code("rollback").await, OK);
+
+        (bills, picks)
+    }
+
+    /// The stored owners of the checked keys are admitted until the next take, and the former ones never.
+    async fn take_checked_keys(&self) {
+        let (admitted, refused) = (("ok".to_owned(), OK), ("FL002".to_owned(), NOT_OWNER));
+        let claims = &self.claims;
+        assert_eq!(self.enter(&claims["pg_checked_old"], &claims["my_checked_old"]).await, refused);
+        assert_eq!(self.enter(&claims["pg_checked_new"], &claims["my_checked_new"]).await, admitted);
+
+        let web = pg::connect(&self.postgres.url("web", "shop")).await;
+        let ticket = "fencedlock.ticket('default/bills')";
+        let bills =
+            text(&web, &format!("select fencedlock.take_checked('default/bills', {ticket}, '{KEY}')")).await;
+        assert!(bills.starts_with("default/bills=3@"), "{bills}");
+
+        let mut web = self.mariadb.session("web").await;
+        let ticket = web.text("call fencedlock.ticket('default/picks')").await;
+        let picks =
+            web.text(&format!("call fencedlock.take_checked('default/picks', {ticket}, '{KEY}')")).await;
+        assert!(picks.starts_with("default/picks=3@"), "{picks}");
+
+        assert_eq!(self.enter(&claims["pg_checked_new"], &claims["my_checked_new"]).await, refused);
+        assert_eq!(self.enter(&bills, &picks).await, admitted);
+    }
+
     /// The key gets its next owner in both databases, who can write, while the stored owner no longer can.
     async fn take_keys(&self) {
         let take = format!(
@@ -217,7 +261,7 @@ impl Demo {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_three_locks_survive_an_upgrade_and_a_takeover() {
+async fn all_locks_survive_an_upgrade_and_a_takeover() {
     upgrade_and_take_over(last_release()).await;
 }
 
@@ -225,6 +269,12 @@ async fn all_three_locks_survive_an_upgrade_and_a_takeover() {
 #[ignore = "starts another control plane: make test-compat"]
 async fn so_do_those_of_5c6c9cb() {
     upgrade_and_take_over(version("5c6c9cb")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "starts another control plane: make test-compat"]
+async fn so_do_those_of_812825b() {
+    upgrade_and_take_over(version("812825b")).await;
 }
 
 async fn upgrade_and_take_over(stored: StoredVersion) {
@@ -242,7 +292,8 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
     cluster.helm(&["upgrade", "fencedlock", CHART, "--reuse-values"]);
     let operator = cluster.start_operator().await;
     let declared: Vec<_> = stored.items("demo/objects.yaml").into_iter().filter(is_declaration).collect();
-    assert_eq!(declared.len(), 6, "three locks and their boundaries");
+    let locks = if has_checked_transactions(&stored) { 5 } else { 3 };
+    assert_eq!(declared.len(), 2 * locks, "each lock has one boundary");
     cluster.assert_reopened(&stored, &declared, &[]).await;
     demo.assert_databases_admit_only_stored_owners("after the upgrade").await;
     admitted.assert_always_as_expected("the ServiceAccount's owner").await;
@@ -250,6 +301,9 @@ async fn upgrade_and_take_over(stored: StoredVersion) {
     assert!(status.contains("does not know this controller"), "{status}");
 
     demo.take_keys().await;
+    if has_checked_transactions(&stored) {
+        demo.take_checked_keys().await;
+    }
     cluster.create_pod("default", "manager", "manager-c");
     lab.lease("manager").put(Some("manager-c"), None, acquired_at(2)).await;
     lab.until_active("manager", 3, "manager-c").await;
